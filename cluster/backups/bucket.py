@@ -5,11 +5,14 @@ An error names only the kind of the failure, or the server's code: its text may 
 
 from __future__ import annotations
 
+import hashlib
 import os
 import re
+import threading
+from base64 import b64encode
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager, suppress
-from functools import cached_property
+from functools import partial
 from http import HTTPStatus
 from typing import Any, BinaryIO, Final
 
@@ -23,7 +26,10 @@ READ_TIMEOUT_S: Final = 20
 """The longest pause in a server's response."""
 
 ATTEMPTS: Final = 3
-"""How often boto3 sends one request. The writer tries again after that, too."""
+"""How often boto3 sends one request. The writer and a restore try again after that, too."""
+
+CONNECTIONS_MAX: Final = 20
+"""The most open connections: enough for all files that a restore fetches ahead."""
 
 UPLOAD_THREADS: Final = 2
 """Each thread holds one part of a full backup in memory: 8 MB, or a ten-thousandth of the file."""
@@ -35,6 +41,8 @@ _CREDENTIALS: Final = frozenset(
 _REFUSED: Final = (301, 400, 401, 403, 404)
 _RETRYABLE: Final = ("RequestTimeout", "IncompleteBody", "NoSuchUpload")
 """Error codes that are worth a retry, although their status is in `_REFUSED`."""
+_FULL: Final = re.compile(r"StorageFull|Quota|InsufficientStorage|CapExceeded", re.IGNORECASE)
+"""A part of the error codes with which servers say that a bucket has no room."""
 
 
 class _NoSuchFile(Corrupt):
@@ -45,12 +53,18 @@ class _FileExists(Unavailable):
     """A conditional write has failed, because the file exists or is being created concurrently."""
 
 
+class _NothingAfterStart(Corrupt):
+    """A download was to resume at the file's end."""
+
+
 class _NotImplemented(Unavailable):
     """The server lacks a feature, such as conditional writes."""
 
 
 class Bucket:
-    """Implements `Place`."""
+    """Implements `Place`. Several threads may use it at once."""
+
+    can_be_unmounted: Final = False
 
     def __init__(self, url: BucketUrl) -> None:
         """Raises InvalidInput if boto3 is missing."""
@@ -59,6 +73,8 @@ class Bucket:
         self._errors: Final = load_library("botocore.exceptions", _PURPOSE)
         self._http_error: Final = load_library("urllib3.exceptions", _PURPOSE).HTTPError
         """botocore lets some of these through while an answer is being read."""
+        self._lock: Final = threading.Lock()
+        self._last_client: Any = None
 
     def __str__(self) -> str:
         return str(self._url)
@@ -109,15 +125,27 @@ class Bucket:
         with self._translating_errors(path):
             self._client.upload_fileobj(file, **self._object(path), Config=config)
 
-    def download(self, path: str) -> Iterator[bytes]:
-        with (
-            self._translating_errors(path),
-            closing(self._client.get_object(**self._object(path))["Body"]) as body,
-        ):
-            yield from body.iter_chunks(COPIED_ROWS_BYTES)
+    def download(self, path: str, start: int = 0) -> Iterator[bytes]:
+        with suppress(_NothingAfterStart), self._translating_errors(path):
+            wanted = {"Range": f"bytes={start}-"} if start else {}
+            answer = self._client.get_object(**self._object(path), **wanted)
+            with closing(answer["Body"]) as body:
+                unwanted = (
+                    0 if "ContentRange" in answer else start
+                )  # a server may ignore the range
+                for piece in body.iter_chunks(COPIED_ROWS_BYTES):
+                    yield piece[unwanted:]
+                    unwanted = max(0, unwanted - len(piece))
 
-    @cached_property
+    @property
     def _client(self) -> Any:
+        """boto3's client. That reads the credentials only once, so a refusal makes a new one."""
+        with self._lock:
+            if (client := self._last_client) is None:
+                client = self._last_client = self._new_client()
+            return client
+
+    def _new_client(self) -> Any:
         # A file of variables with Windows' line ends leaves a CR in each, which no header may have.
         for name in _CREDENTIALS & os.environ.keys():
             os.environ[name] = os.environ[name].strip()
@@ -125,13 +153,17 @@ class Bucket:
             connect_timeout=CONNECT_TIMEOUT_S,
             read_timeout=READ_TIMEOUT_S,
             retries={"mode": "standard", "total_max_attempts": ATTEMPTS},
+            max_pool_connections=CONNECTIONS_MAX,
             # Not every S3 server knows AWS's own checksums. Each file is read back instead.
             request_checksum_calculation="when_required",
             response_checksum_validation="when_required",
         )
-        return self._boto3.Session().client(
+        client = self._boto3.Session().client(
             "s3", endpoint_url=self._url.endpoint, region_name=self._url.region, config=config
         )
+        for operation in ("PutObject", "UploadPart"):
+            client.meta.events.register(f"before-call.s3.{operation}", _add_content_md5)
+        return client
 
     def _object(self, path: str) -> dict[str, str]:
         return {"Bucket": self._url.bucket, "Key": f"{self._url.prefix}{path}"}
@@ -143,17 +175,27 @@ class Bucket:
         try:
             yield
         except errors.ClientError as error:
-            raise self._error_for(error.response, path) from None
+            translated = self._error_for(error.response, path)
+            if isinstance(translated, Rejected):
+                self._last_client = None
+            raise translated from None
         except (errors.NoCredentialsError, errors.PartialCredentialsError):
+            self._last_client = None
             raise Rejected(
                 f"there are no credentials for {self}; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"
             ) from None
-        except (errors.ConnectionError, errors.HTTPClientError, self._http_error) as error:
+        except (
+            errors.ConnectionError,
+            errors.HTTPClientError,
+            errors.IncompleteReadError,
+            self._http_error,
+        ) as error:
             raise Unavailable(f"{self} can't be reached ({type(error).__name__})") from None
         except (
             errors.BotoCoreError,
             ValueError,
         ) as error:  # the latter for a malformed AWS_ENDPOINT_URL
+            self._last_client = None
             raise Unavailable(f"{self} can't be used ({type(error).__name__})") from None
 
     def _error_for(self, response: Mapping[str, Any], path: str) -> QuarkparsecError:
@@ -164,10 +206,34 @@ class Bucket:
             return _NoSuchFile(f"{self}/{path} is missing")
         if code in ("PreconditionFailed", "ConditionalRequestConflict"):
             return _FileExists(f"{self}/{path} exists")
+        if status == HTTPStatus.REQUESTED_RANGE_NOT_SATISFIABLE:
+            return _NothingAfterStart()
         summary = f"{status} {code}" if re.fullmatch(r"[A-Za-z.]{1,64}", code) else str(status)
+        if code == "RequestTimeTooSkewed":
+            return Rejected(
+                f"{self} answers {summary}, so this machine's clock is too far from the server's; set the clock"
+            )
+        if status == HTTPStatus.INSUFFICIENT_STORAGE or _FULL.search(code):
+            return Unavailable(
+                f"{self} is full ({summary}); give it more room, delete old timelines, or lower --backup-keep"
+            )
         if status in _REFUSED and code not in _RETRYABLE:
             return Rejected(
                 f"{self} answers {summary}; check the bucket, its region, the credentials and their rights"
             )
         kind = _NotImplemented if status == HTTPStatus.NOT_IMPLEMENTED else Unavailable
         return kind(f"{self} answers {summary}")
+
+
+def _add_content_md5(params: dict[str, Any], **_: object) -> None:
+    """Add `Content-MD5` to the upload `params`. A bucket with Object Lock takes no file without a checksum, and this
+    is the one that all servers know."""
+    body, checksum = params["body"], hashlib.md5(usedforsecurity=False)
+    if isinstance(body, bytes):
+        checksum.update(body)
+    else:
+        start = body.tell()
+        for piece in iter(partial(body.read, COPIED_ROWS_BYTES), b""):
+            checksum.update(piece)
+        body.seek(start)
+    params["headers"]["Content-MD5"] = b64encode(checksum.digest()).decode()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, BinaryIO, Final
@@ -10,26 +11,33 @@ from cluster.backups.extra import load_library
 from cluster.disk import bounded
 from quarkparsec.codec.text import plain_text
 from quarkparsec.errors import InvalidInput, QuarkparsecError
+from quarkparsec.maintenance.backups.settings import split_keys
+from quarkparsec.maintenance.backups.verification import NoKey
 
 _PURPOSE: Final = "an encrypted backup"
 _WITH_PASSPHRASE: Final = (b"age-encryption.org/", b"-----BEGIN AGE ENCRYPTED FILE")
+_PEM_KEY: Final = re.compile(
+    r"^-----BEGIN ([A-Z0-9 ]+)-----$.*?(?:^-----END [A-Z0-9 ]+-----$|\Z)", re.M | re.S
+)
+_RSA_SIZE: Final = "is an RSA key of a size that can't be used here; take one of 2,048 to 4,096 bits, or of ed25519"
 
 
 class Recipients:
-    """The public keys to which files are encrypted."""
+    """The public keys to which files are encrypted. Implements `Encryption`."""
 
     def __init__(self, texts: Sequence[str]) -> None:
-        """Raises InvalidInput."""
+        """Each of `texts` may have several keys. Raises InvalidInput."""
         self._age: Final = load_library("pyrage", _PURPOSE)
+        self.texts: Final = [key for text in texts for key in split_keys(text)]
         self._keys: Final = []
-        for number, text in enumerate(texts, 1):
+        for number, text in enumerate(self.texts, 1):
             kind = self._age.ssh if text.startswith("ssh-") else self._age.x25519
             try:
                 self._keys.append(kind.Recipient.from_str(text))
-            except self._age.RecipientError:
+            except self._age.RecipientError as error:
+                cause = "is mistyped, or none of these kinds of public keys: age's X25519, ssh-ed25519, ssh-rsa"
                 raise InvalidInput(
-                    f"the backup's recipient number {number} is mistyped, or none of these kinds of public keys: "
-                    "age's X25519, ssh-ed25519, ssh-rsa"
+                    f"the backup's recipient number {number} {_RSA_SIZE if 'RsaModulus' in str(error) else cause}"
                 ) from None
 
     def encrypt(self, plain: bytes) -> bytes:
@@ -69,9 +77,9 @@ class Identities:
                 raise _unreadable(error) from None
 
     def check_are_given(self) -> None:
-        """Raise InvalidInput if there is no key at all."""
+        """Raise NoKey if there is no key at all."""
         if not self._keys:
-            raise InvalidInput("it is encrypted; name the file of a private key with --identity")
+            raise NoKey("it is encrypted; name the file of a private key with --identity")
 
     def _library(self) -> Any:
         self.check_are_given()
@@ -105,8 +113,8 @@ class _Sink:
         """Do nothing, because nothing is buffered."""
 
 
-def _unreadable(error: Exception) -> InvalidInput:
-    return InvalidInput(f"no key of --identity decrypts it ({error})")
+def _unreadable(error: Exception) -> NoKey:
+    return NoKey(f"no key of --identity decrypts it ({error})")
 
 
 def _read_identities(path: Path) -> list[Any]:
@@ -121,16 +129,36 @@ def _read_identities(path: Path) -> list[Any]:
         raise InvalidInput(
             f"{path} has a passphrase; pass it as --identity <(age --decrypt {path})"
         )
-    lines = [line.strip() for line in text.decode(errors="replace").splitlines()]
+    lines = "\n".join(line.strip() for line in text.decode(errors="replace").splitlines())
+    # The library reads only the first SSH key of a text.
+    keys = [_ssh_identity(age, found, path) for found in _PEM_KEY.finditer(lines)]
+    others = [line for line in _PEM_KEY.sub("", lines).splitlines() if line[:1] not in ("", "#")]
     try:
-        if text.lstrip().startswith(b"-----BEGIN"):
-            return [age.ssh.Identity.from_buffer(text.strip() + b"\n")]
-        keys = [age.x25519.Identity.from_str(line) for line in lines if line[:1] not in ("", "#")]
+        wanted = (line for line in others if not keys or line.startswith("AGE-SECRET-KEY-"))
+        keys += [age.x25519.Identity.from_str(line) for line in wanted]
     except age.IdentityError:
         keys = []
     if not keys:
-        raise InvalidInput(
-            f"{path} has no private key as age-keygen writes it (AGE-SECRET-KEY-1…), "
-            "nor one of SSH without a passphrase"
-        )
+        raise _no_private_key(path)
     return keys
+
+
+def _ssh_identity(age: Any, pem: re.Match[str], path: Path) -> Any:
+    """Parse the private SSH key `pem` from the file `path`. Raises InvalidInput."""
+    try:
+        return age.ssh.Identity.from_buffer(f"{pem[0]}\n".encode())
+    except age.IdentityError as error:
+        has_passphrase = "ENCRYPTED" in pem[0] or "decrypted" in str(error)
+    if not (has_passphrase or pem[1] == "PRIVATE KEY"):
+        raise _no_private_key(path)
+    raise InvalidInput(
+        f"{path} has {'a passphrase' if has_passphrase else 'the format PKCS #8'}, which can't be read here; "
+        "copy the file, convert the copy with `ssh-keygen -p -N '' -f COPY`, and name that"
+    )
+
+
+def _no_private_key(path: Path) -> InvalidInput:
+    return InvalidInput(
+        f"{path} has no private key as age-keygen writes it (AGE-SECRET-KEY-1…), "
+        "nor one of SSH: ed25519, or RSA of 2,048 to 4,096 bits"
+    )

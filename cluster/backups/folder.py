@@ -10,15 +10,18 @@ from pathlib import Path
 from typing import BinaryIO, Final
 
 from cluster.disk import bounded
-from cluster.disk.durable import make_folder, sync_folder, write_file
-from cluster.disk.workspace import check_backup_reserve
+from cluster.disk.durable import FolderSyncUnsupported, make_folder, sync_folder, write_file
+from cluster.disk.workspace import check_backup_reserve, has_backup_reserve
 from cluster.limits import COPIED_ROWS_BYTES
 from cluster.runtime.exit_status import explain
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
+from quarkparsec.maintenance.backups.layout import TIMELINES_FOLDER
 
 
 class Folder:
     """Implements `Place`. It never creates the folder itself, which may be missing because its disk isn't mounted."""
+
+    can_be_unmounted: Final = True
 
     def __init__(self, root: Path, data_dir: Path) -> None:
         self._root: Final = root
@@ -38,6 +41,7 @@ class Folder:
 
     def write(self, path: str, contents: bytes) -> None:
         with self._translating_errors():
+            self._check_is_begun(path)
             self._write(path, [contents], replace=True)
 
     def create(self, path: str, contents: bytes) -> None:
@@ -62,32 +66,50 @@ class Folder:
         with self._translating_errors():
             for name in names:
                 (self._root / folder / name).unlink(missing_ok=True)
-            sync_folder(self._root / folder)
+            with suppress(FolderSyncUnsupported):
+                sync_folder(self._root / folder)
         with suppress(OSError):  # unless it is empty
             (self._root / folder).rmdir()
 
     def upload(self, path: str, file: BinaryIO) -> None:
         with self._translating_errors():
+            self._check_is_begun(path)
             self._write(path, iter(partial(file.read, COPIED_ROWS_BYTES), b""), replace=True)
 
-    def download(self, path: str) -> Iterator[bytes]:
+    def download(self, path: str, start: int = 0) -> Iterator[bytes]:
         with self._translating_errors():
             if not (self._root / path).is_file():
                 raise Corrupt(f"{self._root / path} is missing")
             with (self._root / path).open("rb") as file:
+                file.seek(start)
                 yield from iter(partial(file.read, COPIED_ROWS_BYTES), b"")
 
+    def _check_is_begun(self, path: str) -> None:
+        """Raise Unavailable if `path` belongs to a timeline, but the folder has none, as after an unmount.
+
+        A file on the bare mount point would pass for the rest of this backup.
+        """
+        timelines = self._root / TIMELINES_FOLDER
+        if (self._root / path).is_relative_to(timelines) and not timelines.is_dir():
+            raise Unavailable(f"{timelines} has gone; mount its disk")
+
     def _write(self, path: str, pieces: Iterable[bytes], *, replace: bool) -> None:
-        make_folder((self._root / path).parent)
-        write_file(
-            self._root / path, self._with_space_checks(pieces), private=True, replace=replace
-        )
+        """Write the file `path`, and make its folders. Some network shares can sync files, but not folders."""
+        for folder in reversed(Path(path).parents[:-1]):
+            with suppress(FolderSyncUnsupported):
+                make_folder(self._root / folder)
+        with suppress(FolderSyncUnsupported):
+            pieces = self._with_space_checks(pieces)
+            write_file(self._root / path, pieces, private=True, replace=replace)
 
     def _with_space_checks(self, pieces: Iterable[bytes]) -> Iterator[bytes]:
-        """Yield `pieces`. Raises DiskFull before they would fill a disk that the data directory is on."""
-        shares_disk = self._root.stat().st_dev == self._data_dir.stat().st_dev
+        """Yield `pieces`. Raises DiskFull before they would take the room that the data directory needs.
+
+        Subvolumes and datasets share their room without sharing a device number. So only the free space shows that
+        two folders share a disk: it runs out in both.
+        """
         for piece in pieces:
-            if shares_disk:
+            if not has_backup_reserve(self._data_dir):
                 check_backup_reserve(self._root)
             yield piece
 

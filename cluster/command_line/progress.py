@@ -32,6 +32,9 @@ _LINE: Final = re.compile("\x1e([0-9]+) ([0-9]+) (.+)\n")
 PRINTED: Final = "\x1f"
 """The prefix of a line that a contract has printed: ASCII's unit separator."""
 
+STOP_NOTICE: Final = "\x1d"
+"""The prefix of a line that a process has for the operator while it stops: ASCII's group separator."""
+
 
 class StageProgress(NamedTuple):
     """The progress of one stage of long work: `done` of `total` steps."""
@@ -112,6 +115,11 @@ def progress_to_launcher() -> Track:
 def print_at_launcher(text: str) -> None:
     """Send `text`, which a contract has printed, to the launcher. Without one, it still goes to standard output."""
     _write("".join(f"{PRINTED}{line}\n" for line in text.split("\n")))
+
+
+def say_while_stopping(line: str) -> None:
+    """Send `line` to the launcher, which no longer shows this process's log, and which then waits longer for it."""
+    _write(f"{STOP_NOTICE}{line}\n")
 
 
 def _write(lines: str) -> None:

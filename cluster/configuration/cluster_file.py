@@ -18,7 +18,7 @@ import re
 import secrets
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Final, Literal, TypeVar
+from typing import Annotated, Final, Literal, TypeVar
 
 import msgspec
 
@@ -32,7 +32,7 @@ from quarkparsec.codec.text import plain_json, with_line
 from quarkparsec.errors import MALFORMED, InvalidInput
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from quarkparsec.jsonrpc.policy import LOCALHOST, AccessPolicy, is_loopback, parse_proxies
-from quarkparsec.maintenance.backups.settings import check_backup
+from quarkparsec.maintenance.backups.settings import check_backup, split_keys
 from quarkparsec.maintenance.migration.files import current_config
 from quarkparsec.network.urls import check_url, may_have_secret
 from quarkparsec.operator_limits import Limits, Written, read_limits
@@ -245,23 +245,20 @@ class Backup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The path of a folder outside the data directory, or `s3://BUCKET/PREFIX`."""
     recipients: tuple[str, ...] | None = None
     """The public keys of `age` or SSH to which the files are encrypted. Without keys, a place with encrypted backups
-    is refused, unless this is `[]`."""
+    is refused."""
     every: str = "1d"
     """The time between two full backups."""
     keep: int = 3
     """How many full backups stay, with all blocks since the oldest of them."""
     wait: str = "1d"
     """Pruning keeps a block that isn't backed up yet until the block is this old."""
+    take_over: Annotated[int, msgspec.Meta(ge=1)] | msgspec.UnsetType = msgspec.UNSET
+    """While this is the latest timeline, the cluster may begin a new one although it lacks stored blocks."""
 
     @property
     def public_keys(self) -> tuple[str, ...]:
-        """The recipients; empty if the files aren't encrypted."""
-        return self.recipients or ()
-
-    @property
-    def is_plain_on_purpose(self) -> bool:
-        """Whether the operator has asked for no encryption, instead of saying nothing about it."""
-        return self.recipients == ()
+        """The recipients, one key in each; empty if the files aren't encrypted."""
+        return tuple(key for text in self.recipients or () for key in split_keys(text))
 
 
 class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -480,7 +477,7 @@ def check_config(config: ClusterConfig, *, has_begun: bool = False) -> None:
     check_max_shards(config.max_shards or 0)
     _check_following(config)
     if backup := config.backup:
-        check_backup(backup.to, backup.public_keys, backup.keep, (backup.every, backup.wait))
+        check_backup(backup.to, backup.recipients or (), backup.keep, (backup.every, backup.wait))
     read_limits(config.limits or {})
     _check_ports(config)
 

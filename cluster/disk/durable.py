@@ -12,6 +12,10 @@ from collections.abc import Iterable
 from pathlib import Path
 
 
+class FolderSyncUnsupported(OSError):
+    """A file system can't sync a folder at all, as some network shares can't. All before that sync has been done."""
+
+
 def write_file(
     path: Path, contents: bytes | Iterable[bytes], *, private: bool = False, replace: bool = True
 ) -> None:
@@ -105,8 +109,13 @@ def sync_file(path: Path) -> None:
 
 
 def sync_folder(path: Path) -> None:
-    """Make the list of files in a folder durable."""
-    _sync(path, os.O_RDONLY | os.O_DIRECTORY)
+    """Make the list of files in a folder durable. Raises OSError, in particular FolderSyncUnsupported."""
+    try:
+        _sync(path, os.O_RDONLY | os.O_DIRECTORY)
+    except OSError as error:
+        if error.errno in (errno.EINVAL, errno.ENOTSUP, errno.ENOTTY):
+            raise FolderSyncUnsupported(error.errno, error.strerror, str(path)) from error
+        raise
 
 
 def sync_tree(folder: Path) -> None:

@@ -30,6 +30,7 @@ _FILES: Final = (
     r"cluster\.json|last-valid\.json|genesis\.(json|summary)|secret|jwt\.hex|(producer|member|faucet|token)\.key"
     r"|pace-override\.json|txpool\.journal|migration\.txt|rewound-\d+\.txt|unfinished-rewind|withdrawn-tokens\.txt"
     r"|former-secrets\.txt|last-backup\.txt|txpool\.crashes|roster\.json|backup-place\.txt"
+    r"|backup-blocks\.json"
 )
 _DRAFT_FOLDERS: Final = r"unfinished-restore|(un)?finished-sync|.+\.unfinished-backup"
 _DATABASE_FOLDERS: Final = r"format-2|migration|(audit|repair)-[a-z0-9_]{8}"

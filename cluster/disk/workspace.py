@@ -63,9 +63,14 @@ def space_checked_writer(file: BinaryIO, folder: Path) -> Callable[[bytes], None
     return write
 
 
+def has_backup_reserve(folder: Path) -> bool:
+    """Return whether the disk of `folder` has at least BACKUP_RESERVE_BYTES free. Raises OSError."""
+    return shutil.disk_usage(folder).free >= BACKUP_RESERVE_BYTES
+
+
 def check_backup_reserve(folder: Path) -> None:
     """Raise DiskFull if the disk of `folder` has less than BACKUP_RESERVE_BYTES free."""
-    if shutil.disk_usage(folder).free < BACKUP_RESERVE_BYTES:
+    if not has_backup_reserve(folder):
         raise DiskFull(
             f"the disk of {folder} has less than {BACKUP_RESERVE_BYTES // 2**20} MB left; "
             "free some space or use another disk"

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import time
 from collections.abc import Iterator, Mapping
 from functools import partial
 from typing import Final
@@ -159,8 +160,11 @@ def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:
 
 def measure_upkeep(status: ClusterHealth, network: NetworkStatus) -> Iterator[Measurement]:
     """Yield the metrics of backups, of the gateways' certificates, and of the masters' producer keys."""
-    yield Metric.BACKUP_TIMESTAMP_SECONDS.at(status.backed_up_s)
     backup = status.backup or BackupStatus()
+    # However old its full backup is, a continuous backup is as recent as its last block.
+    is_whole = backup.full_block is not None and not (backup.gap_end or backup.fault)
+    continuous_s = int(time.time()) - backup.lag_s if is_whole else 0
+    yield Metric.BACKUP_TIMESTAMP_SECONDS.at(max(status.backed_up_s, continuous_s))
     yield Metric.BACKUP_LAG_SECONDS.at(backup.lag_s)
     has_stopped = any(master.leads for master in status.masters_lacking_backup)
     yield Metric.BACKUP_FAILING.at(bool(backup.fault or backup.gap_end or has_stopped))

@@ -18,6 +18,7 @@ from msgspec.structs import replace
 
 from cluster.backups.writer_link import WriterReport, child_environment, command_of
 from cluster.bus.identity import Identity
+from cluster.command_line.progress import say_while_stopping
 from cluster.disk import bounded
 from cluster.disk.durable import write_file
 from cluster.runtime.driver import now_ms
@@ -37,8 +38,12 @@ SILENCE_MS: Final = 30_000
 HANGING_MS: Final = 600_000
 """A writer that reports nothing for this long is killed. The next one starts once it has gone."""
 
-FINISH_MS: Final = 3_000
-"""How long a master that is stopped lets the writer store the last blocks."""
+FINISH_MS: Final = 30_000
+"""How long a master that is stopped lets the writer store the last blocks. The service files allow a minute in
+all."""
+
+NOTICE_MS: Final = 5_000
+"""How often that master says what it waits for. Its launcher would kill it after 10 s of silence."""
 
 WARNING_INTERVAL_MS: Final = 60_000
 """While the backup fails, a further reason is logged after this time. Each attempt may name another file."""
@@ -91,7 +96,7 @@ class BackupSupervisor:
             self._status,
             lag_s=self._lag_s(),
             place=self._place if self._has_begun else "",
-            is_encrypted=bool(self._settings.recipients),
+            is_encrypted=bool(self._settings.public_keys),
         )
         if not status.fault and now_ms() - self._reported_ms > SILENCE_MS:
             return replace(status, fault="its folder or bucket is slow, or hangs")
@@ -114,14 +119,45 @@ class BackupSupervisor:
         try:
             yield
         except asyncio.CancelledError:
-            self._is_finishing = True
-            if self._writer is not None and self._writer.stdin is not None:
-                self._writer.stdin.close()
-                await asyncio.wait([supervising], timeout=FINISH_MS / 1000)
+            await self._finish(supervising)
             raise
         finally:
             supervising.cancel()
             self._terminate_writer()
+            if not self._is_finishing and (lack := self._lack(self._machine.head.number)):
+                log.warning("%s. The next leading master goes on with it", lack)
+
+    async def _finish(self, supervising: asyncio.Task[None]) -> None:
+        """Let the writer store the blocks up to the present head, and tell the operator if it doesn't."""
+        self._is_finishing, head = True, self._machine.head.number
+        if self._writer is not None and self._writer.stdin and self._writer.returncode is None:
+            self._writer.stdin.close()
+            deadline_ms = now_ms() + FINISH_MS
+            while (left_ms := deadline_ms - now_ms()) > 0:
+                await asyncio.wait([supervising], timeout=min(left_ms, NOTICE_MS) / 1000)
+                if supervising.done() or (self._status.timeline and self._status.block >= head):
+                    break
+                say_while_stopping(f"Waiting for the continuous backup to store block {head}…")
+        if lack := self._lack(head):
+            cause = f" ({self._status.fault})" if self._status.fault else ""
+            log.warning("%s%s", lack, cause)
+            remedy = "The backup goes on only while the cluster runs, so keep the data directory"
+            say_while_stopping(f"Warning: {lack}{cause}. {remedy}")
+
+    def _lack(self, head: int) -> str | None:
+        """Return what a restore from the backup would lack of the chain up to block `head`; None if nothing."""
+        status = self._status
+        if not status.timeline:
+            return f"the continuous backup hasn't been opened, and may lack any block up to {head}"
+        if status.full_block is None:
+            return f"timeline {status.timeline} of the continuous backup has no full backup yet"
+        if status.gap_end:
+            return (
+                f"the continuous backup has a gap, so a restore ends before block {status.gap_end}"
+            )
+        first = max(status.block, status.full_block) + 1
+        blocks = f"block {head}" if first == head else f"the blocks {first} to {head}"
+        return f"the continuous backup lacks {blocks}" if first <= head else None
 
     def _lag_s(self) -> int:
         """Return the age of the oldest block that isn't backed up.

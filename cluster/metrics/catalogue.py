@@ -110,7 +110,11 @@ class Metric(Enum):
     DISK_SIZE_BYTES = "gauge", "process", "Size of that disk."
 
     # --- maintenance
-    BACKUP_TIMESTAMP_SECONDS = "gauge", "", "When the last backup was made; 0 if none was."
+    BACKUP_TIMESTAMP_SECONDS = (
+        "gauge",
+        "",
+        "Up to when the chain is backed up; 0 without a backup.",
+    )
     BACKUP_LAG_SECONDS = "gauge", "", "Age of the oldest block that a continuous backup lacks."
     BACKUP_FAILING = "gauge", "", "1 if a continuous backup has failed, stopped, or has a gap."
     CERTIFICATE_EXPIRY_SECONDS = "gauge", "process", "When its certificate expires; 0 without TLS."

@@ -8,8 +8,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Sequence
-from functools import partial
+from contextlib import suppress
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -17,8 +16,9 @@ from typing import Any, Final
 import click
 
 from cluster.access.former_secrets import cluster_mark
+from cluster.backups.place import check_is_outside_encrypted_places
 from cluster.bus.identity import Identity, load_identity
-from cluster.command_line.command import Command, NotTried
+from cluster.command_line.command import Command, NotTried, Option
 from cluster.command_line.options import anchor_option, data_dir_option
 from cluster.command_line.progress import progress_bars
 from cluster.commands.backups.backup_file import (
@@ -29,18 +29,18 @@ from cluster.commands.backups.backup_file import (
     write_backup,
 )
 from cluster.commands.backups.continuous.options import (
+    HEADING,
     PathOrBucket,
     check_no_repository_options,
     is_repository,
     key_and_timeline_options,
-    pop_target,
 )
-from cluster.commands.backups.continuous.reading import RepositoryReader
+from cluster.commands.backups.continuous.verifying import verify_repository
 from cluster.commands.backups.fetching import Fetched, fetched
 from cluster.commands.backups.salvaging import describe_possible_losses, salvaged
-from cluster.commands.backups.unpacking import describe, genesis_of, unpack
+from cluster.commands.backups.unpacking import UNFINISHED_PREFIX, describe, genesis_of, unpack
 from cluster.configuration.genesis_file import load_summary
-from cluster.disk.durable import rename, write_file
+from cluster.disk.durable import FolderSyncUnsupported, rename, write_file
 from cluster.disk.last_backup import note_backup
 from cluster.disk.workspace import interruptible
 from cluster.local.directory.hosts import other_hosts
@@ -50,8 +50,6 @@ from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import DiskFull, InvalidInput, Unavailable
 from quarkparsec.maintenance.audit.salvaging import Salvaged
-from quarkparsec.maintenance.backups.restore_plan import RestoreTarget
-from quarkparsec.maintenance.backups.roll_forward import RestoreOverrides
 from quarkparsec.primitives.progress import Track, untracked
 from quarkparsec.root.signers.role import without_urls
 from quarkparsec.root.store import RootStore, portable_rows
@@ -63,7 +61,6 @@ BACKUP_RETRY_MS: Final = 2_000
 RETRIES: Final = 10
 """The default of `--retries`."""
 
-UNFINISHED_PREFIX: Final = "unfinished-backup-"
 SUFFIX: Final = ".qpbackup"
 
 
@@ -103,6 +100,13 @@ class _Destination(PathOrBucket):
     help="After the permanent loss of most hosts: save what this host has, and report what may be missing.",
 )
 @key_and_timeline_options
+@click.option(
+    "--latest",
+    cls=Option,
+    heading=HEADING,
+    is_flag=True,
+    help="Verify only the restore of the last block, and not the earlier full backups and timelines.",
+)
 def main(
     path: Path | str,
     data_dir: Path,
@@ -122,7 +126,8 @@ def main(
     if salvage and verify_only:
         raise click.UsageError("use either --salvage or --verify")
     if verify_only and is_repository(path):
-        _verify_repository(str(path), anchor, options["key_files"], pop_target(options))
+        keys, timeline = options["key_files"], options["timeline"]
+        verify_repository(str(path), anchor, keys, timeline, is_latest_only=options["latest"])
         return
     if isinstance(path, str):
         raise click.UsageError(
@@ -140,33 +145,6 @@ def main(
     except OSError as error:  # otherwise the data directory would be blamed
         raise NotTried(explain(error, path)) from error
     click.echo(f"{path} is a verified backup of {description}")
-
-
-def _verify_repository(
-    place: str, anchor: Hash32 | None, key_files: Sequence[Path], target: RestoreTarget
-) -> None:
-    """Verify the continuous backup at `place`, by restoring it up to `target` into a temporary folder."""
-    with (
-        interruptible(),
-        progress_bars() as track,
-        TemporaryDirectory(prefix=UNFINISHED_PREFIX) as name,
-    ):
-        reader, folder = RepositoryReader(place, target, key_files, RestoreOverrides()), Path(name)
-        with reader.full_backup(folder) as backup:
-            genesis = genesis_of(backup, track, checks_summary=bool(anchor))
-            roll_forward = partial(reader.roll_forward, folder=folder, track=track)
-            notes = unpack(
-                backup,
-                genesis,
-                folder,
-                track,
-                trusts_creator=False,
-                anchor=anchor,
-                roll_forward=roll_forward,
-            )
-    for line in notes:
-        click.echo(line, err=True)
-    click.echo(f"{place} is a verified backup of {reader.reached}")
 
 
 def back_up(
@@ -194,7 +172,8 @@ def back_up(
         _check_is_new(path)
         if salvage:
             _save_later_transactions(found, path)
-        rename(draft, path, replace=False)
+        with suppress(FolderSyncUnsupported):
+            rename(draft, path, replace=False)
     note_backup(directory.path)
     return path, description
 
@@ -224,6 +203,7 @@ def _folder_of(path: Path, directory: DataDirectory) -> Path:
         raise InvalidInput(
             f"{path} is in the data directory, and would be lost with it; choose another place"
         )
+    check_is_outside_encrypted_places(path)
     if path.is_dir():
         return path
     _check_is_new(path)

@@ -24,7 +24,7 @@ import os
 import re
 import zlib
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from functools import partial
 from itertools import chain
 from pathlib import Path
@@ -33,7 +33,7 @@ from typing import Annotated, BinaryIO, Final
 import msgspec
 
 from cluster.configuration.genesis_file import Summary
-from cluster.disk.durable import write_file
+from cluster.disk.durable import FolderSyncUnsupported, write_file
 from cluster.disk.workspace import check_backup_reserve
 from cluster.limits import COPIED_ROWS_BYTES
 from quarkparsec.codec.json_text import GENESIS_LIMITS, read_typed_json
@@ -89,7 +89,8 @@ def write_backup(
 ) -> None:
     """Write a new backup file at `path` durably, readable only by its owner. Raises OSError, DiskFull."""
     parts = _with_checksum(_parts(description, genesis, databases, summary), path.parent)
-    write_file(path, parts, private=True, replace=False)
+    with suppress(FolderSyncUnsupported):  # backups often go to a network share
+        write_file(path, parts, private=True, replace=False)
 
 
 def _with_checksum(parts: Iterable[bytes], folder: Path) -> Iterator[bytes]:

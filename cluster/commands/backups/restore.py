@@ -11,7 +11,7 @@ that folder exists, so even a restore that was killed can't be mistaken for a co
 from __future__ import annotations
 
 import shutil
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager
 from functools import partial
 from pathlib import Path
@@ -21,6 +21,8 @@ import click
 from msgspec.structs import replace
 
 from cluster.access.former_secrets import cluster_mark, former_marks
+from cluster.backups.block_note import BlockNoteFile
+from cluster.backups.place import check_is_outside_encrypted_places
 from cluster.bus.identity import load_identity
 from cluster.command_line.command import Command, Option
 from cluster.command_line.options import anchor_option, data_dir_option
@@ -35,7 +37,11 @@ from cluster.commands.backups.continuous.options import (
     pop_target,
     target_options,
 )
-from cluster.commands.backups.continuous.reading import RepositoryReader, describe_repository
+from cluster.commands.backups.continuous.reading import (
+    RepositoryReader,
+    describe_repository,
+    plan_restore,
+)
 from cluster.commands.backups.unpacking import genesis_of, unpack
 from cluster.configuration.cluster_file import (
     ClusterConfig,
@@ -60,6 +66,7 @@ from cluster.local.directory.shape import RpcPorts, new_config
 from cluster.network.keys import KEY_FILE
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.maintenance.backups.layout import BlockId
 from quarkparsec.maintenance.backups.roll_forward import RestoreOverrides
 from quarkparsec.primitives.progress import untracked
 from quarkparsec.root.signers.role import restored_batch
@@ -161,6 +168,7 @@ def main(
         return
     elif not print_genesis:
         _check_is_unused(directory)  # before a long download
+        check_is_outside_encrypted_places(data_dir)
     with interruptible(), _open_source(path, data_dir, options, force=force) as (backup, reader):
         if print_genesis:
             _print_genesis(backup)
@@ -180,11 +188,21 @@ def main(
                 anchor=anchor,
                 roll_forward=roll_forward,
             )
-            notes = restore(backup, genesis, directory, shape, fill)
+            notes = restore(
+                backup, genesis, directory, shape, fill, reader.given_up if reader else ()
+            )
+    notes += reader.warnings_of_growth() if reader else []
     click.echo(f"Verified and restored {reader.reached if reader else backup.description}")
     for line in notes:
         click.echo(line)
-    for note in _missing_settings(directory, genesis):
+    _print_next_steps(data_dir, genesis, shape, has_config=has_config)
+
+
+def _print_next_steps(
+    data_dir: Path, genesis: Genesis, shape: ShapeOptions, *, has_config: bool
+) -> None:
+    """Print what the restored cluster lacks, and how to start it. `has_config`: `new-cluster` had configured it."""
+    for note in _missing_settings(DataDirectory(data_dir), genesis):
         click.echo(f"Note: {note}")
     if has_config:
         click.echo("Once all hosts have restored this block, start them as a new cluster")
@@ -217,12 +235,12 @@ def _open_source(
             yield backup, None
         return
     allowed = RestoreOverrides(force, options["before_certified"])
-    reader = RepositoryReader(str(source), pop_target(options), options["key_files"], allowed)
+    reader = plan_restore(str(source), pop_target(options), options["key_files"], allowed)
     # The copy goes to the disk that is to have the chain, which is the one known to be large.
     scratch = next(
         folder for folder in (data_dir, *data_dir.absolute().parents) if folder.is_dir()
     )
-    with reader.full_backup(scratch) as backup:
+    with reader.full_backup(scratch, may_fall_back=True) as backup:
         yield backup, reader
 
 
@@ -232,12 +250,12 @@ def restore(
     directory: DataDirectory,
     shape: ShapeOptions,
     fill: Callable[[Path], list[str]],
+    given_up: Sequence[BlockId] = (),
 ) -> list[str]:
     """Create the cluster in `directory` from the databases that `fill` writes into a folder.
 
-    Returns `fill`'s notes.
-
-    Raises QuarkparsecError, OSError.
+    The cluster may go on in a continuous backup that ends with one of the blocks `given_up`, even if it lacks that.
+    Returns `fill`'s notes. Raises QuarkparsecError, OSError.
     """
     _check_is_unused(directory)
     has_config = directory.config.exists()
@@ -255,6 +273,8 @@ def restore(
             put(root, restored_batch(genesis, root, follows=bool(config.follow)))
         distribute(unpacked, draft.path, genesis, config)
         shutil.rmtree(unpacked)
+        if given_up:
+            BlockNoteFile(draft.path).give_up(given_up)
         if not has_config:
             write_file(draft.genesis, backup.genesis_pieces())
             save_summary(draft.genesis, backup.summary or summary_of(backup.genesis, genesis))

@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from typing import Final
 
 from msgspec.structs import replace
 
@@ -33,6 +34,9 @@ from quarkparsec.replication.state_sync.consistent_cut import detach
 from quarkparsec.root.store import RootStore, portable_batch
 from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.versions import FIRST_MARK, FORMAT_ROW
+
+UNFINISHED_PREFIX: Final = "unfinished-backup-"
+"""How the name of a temporary folder begins, in which a backup is made or verified."""
 
 
 def describe(genesis: Genesis, head: RootBlock, cluster: str) -> Description:

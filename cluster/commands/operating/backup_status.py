@@ -32,6 +32,13 @@ def backup_rows(backup: Backup | None) -> Iterator[tuple[str, str]]:
     )
 
 
+def restores_the_head(backup: Backup | None) -> bool:
+    """Return whether the continuous `backup` works and is up to date, however old its last full backup is."""
+    if backup is None or backup.full_block is None:
+        return False
+    return not (backup.gap_end or backup.trouble or backup.lag_seconds > LAG_S_MAX)
+
+
 def backup_warnings(backup: Backup | None) -> Iterator[str]:
     """Yield a warning if the continuous `backup` lags, fails or has a gap. None of these stops the chain."""
     if backup is None:

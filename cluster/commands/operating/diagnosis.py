@@ -10,7 +10,7 @@ from typing import Any, Final
 
 from msgspec import field
 
-from cluster.commands.operating.backup_status import backup_warnings
+from cluster.commands.operating.backup_status import backup_warnings, restores_the_head
 from cluster.disk.faults import DISK_RESERVE_BYTES
 from cluster.hosts.status_snapshot import topology_of
 from quarkparsec.jsonrpc.answers.answer import Answer
@@ -111,7 +111,8 @@ def warnings(view: Findings, now_s: float) -> list[str]:
     found += _expiring_issuers(view, now_s)
     if low := {name: free for name, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
         found.append(f"{_describe_free_space(low)}. {_FREE_SPACE}")
-    if (backup := view.last_backup) and now_s - backup > BACKUP_AGE_S:
+    backup = None if restores_the_head(view.backup) else view.last_backup
+    if backup and now_s - backup > BACKUP_AGE_S:
         found.append(
             f"The last backup is {format_age(backup, now_s)} old. Run quarkparsec backup."
         )

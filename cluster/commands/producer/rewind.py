@@ -8,6 +8,7 @@ from pathlib import Path
 
 import click
 
+from cluster.backups.block_note import BlockNoteFile
 from cluster.bus.identity import Identity, load_identity
 from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import data_dir_option
@@ -24,6 +25,8 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
 from quarkparsec.maintenance.audit.rewinding import Rewind
+from quarkparsec.maintenance.backups.layout import BlockId
+from quarkparsec.maintenance.backups.ownership import NOTED_BLOCKS_MAX
 from quarkparsec.root.signers.role import NetworkSettings
 from quarkparsec.root.store import RootStore
 from quarkparsec.types import ShardId
@@ -59,7 +62,7 @@ def main(block: int | None, dry_run: bool, yes: bool, data_dir: Path) -> None:
             if not is_interrupted:
                 _print_effects(rewind)
             if not (dry_run or is_interrupted):
-                _prepare(rewind, directory, yes=yes)
+                _prepare(rewind, RootStore(root), directory, yes=yes)
             if not dry_run:
                 rewind.write()
         if dry_run:
@@ -120,7 +123,7 @@ def _print_effects(rewind: Rewind) -> None:
         )
 
 
-def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
+def _prepare(rewind: Rewind, chain: RootStore, directory: DataDirectory, *, yes: bool) -> None:
     """Ask for confirmation, then durably write the removed transactions, any new key, and the rewind's marker."""
     confirm(yes=yes)
     lines = []
@@ -135,7 +138,17 @@ def _prepare(rewind: Rewind, directory: DataDirectory, *, yes: bool) -> None:
             rollback.watch(directory.path / KEY_FILE)
             address = add_key(directory.path / KEY_FILE)
             lines.append(f"From now on, this cluster would produce as {data(address)}.")
+        _give_up_blocks(rewind, chain, BlockNoteFile(directory.path), rollback)
         rollback.watch(directory.unfinished_rewind)
         write_file(directory.unfinished_rewind, b"%d\n" % rewind.block.number)
     for line in lines:
         click.echo(line)
+
+
+def _give_up_blocks(
+    rewind: Rewind, chain: RootStore, note: BlockNoteFile, rollback: Rollback
+) -> None:
+    """Record in `note` that a continuous backup may go on without the blocks that `rewind` removes from `chain`."""
+    removed = range(rewind.block.number + 1, rewind.head.number + 1)[-NOTED_BLOCKS_MAX:]
+    rollback.watch(note.path)
+    note.give_up(BlockId.of(chain.require(number)) for number in removed)

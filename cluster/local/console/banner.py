@@ -86,7 +86,9 @@ def _history(config: ClusterConfig) -> Iterator[str]:
     if config.retention is not None:
         yield f"history    {config.retention}; earlier blocks are pruned (--keep-blocks {config.keep_blocks})"
     if config.backup:
-        yield f"backup     {config.backup.to}, {'encrypted' if config.backup.recipients else 'not encrypted'}"
+        count = len(set(config.backup.public_keys))
+        keys = f"encrypted to {count} key{'s' * (count > 1)}" if count else "not encrypted"
+        yield f"backup     {config.backup.to}, {keys}"
 
 
 def _shards_by_slave(cluster: ClusterState) -> str:

@@ -11,6 +11,7 @@
     faucet.key      the private key of the live page's faucet, if it has one; mode 0600
     producer.key    the keys with which it signs blocks, or would as a follower that takes over; mode 0600
     last-backup.txt when `backup` last succeeded here
+    backup-blocks.json  which blocks of the continuous backup are this chain's, and which were given up
     evidence/       a follower's proof that the producer has misbehaved
     follower-1/ …   with --clusters, the data directories of the other clusters
     logs/           one file per process
@@ -294,7 +295,8 @@ class DataDirectory:
             plan = plan._replace(override=Override(options.min_epoch_ms, config.min_epoch_ms))
             config = replace(config, min_epoch_ms=options.min_epoch_ms)
         check_config(config, has_begun=plan.source is None and bool(self.chains))
-        check_can_back_up(config, plan.genesis, self.path, before=plan.config)
+        is_new = is_cleared or not self.chains
+        check_can_back_up(config, plan.genesis, self.path, before=plan.config, is_new=is_new)
         return plan._replace(config=config)
 
     def write(self, plan: Plan, joining: Joining, rollback: Rollback) -> None:

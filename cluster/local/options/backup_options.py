@@ -13,9 +13,10 @@ from msgspec.structs import replace
 from cluster.backups.encryption import Recipients
 from cluster.backups.place import open_place
 from cluster.configuration.cluster_file import Backup, ClusterConfig
-from cluster.local.options.checks import warn
+from cluster.local.options.checks import NO_RECIPIENTS, warn
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import InvalidInput, Unavailable
+from quarkparsec.maintenance.backups.ownership import check_new_chain_hides_nothing
 from quarkparsec.maintenance.backups.repository import Repository
 from quarkparsec.maintenance.backups.settings import parse_bucket_url
 
@@ -32,15 +33,32 @@ def with_backup(config: ClusterConfig, fields: dict[str, Any]) -> ClusterConfig:
     if not fields:
         return config
     before = config.backup or Backup("")
-    if before.is_plain_on_purpose and fields.get("to", before.to) != before.to:
-        before = replace(before, recipients=None)  # that choice was made for the former place
+    if fields.get("recipients") == ():
+        _check_may_be_empty(before)
+    elif fields.get("recipients") == (NO_RECIPIENTS,):
+        fields = fields | {"recipients": None}
+    if fields.get("to", before.to) != before.to:
+        before = replace(before, take_over=UNSET)  # that timeline was one of the former place
     return replace(config, backup=replace(before, **fields))
+
+
+def _check_may_be_empty(before: Backup) -> None:
+    """Raise InvalidInput if an empty `--backup-recipients` would end the encryption of the backup `before`.
+
+    An empty text is what a shell makes of a variable that isn't set.
+    """
+    if before.public_keys:
+        raise InvalidInput(
+            "--backup-recipients is empty, but the backup is encrypted; name the keys, or leave the flag out to keep "
+            f"them. To end the encryption, give {NO_RECIPIENTS}, and another --backup-to"
+        )
+    warn("--backup-recipients is empty, so the backup isn't encrypted")
 
 
 def check_recipients(config: ClusterConfig) -> None:
     """Raise InvalidInput if a public key is malformed, or the library for it is missing."""
-    if config.backup and config.backup.recipients:
-        Recipients(config.backup.recipients)
+    if config.backup and config.backup.public_keys:
+        Recipients(config.backup.public_keys)
 
 
 def check_backup_settings(config: ClusterConfig, data_dir: Path) -> None:
@@ -52,12 +70,17 @@ def check_backup_settings(config: ClusterConfig, data_dir: Path) -> None:
 
 
 def check_can_back_up(
-    config: ClusterConfig, genesis: Genesis, data_dir: Path, *, before: ClusterConfig
+    config: ClusterConfig,
+    genesis: Genesis,
+    data_dir: Path,
+    *,
+    before: ClusterConfig,
+    is_new: bool = False,
 ) -> None:
-    """Raise InvalidInput or Rejected unless the cluster can have its backup.
+    """Raise InvalidInput or Rejected unless the cluster can have its backup. `is_new`: it has no chain yet.
 
-    Only a destination that differs from `before` is contacted. A configured one may be unreachable, and must not keep
-    the chain from starting.
+    The place is contacted only for a new chain, or if the place or its encryption differs from `before`. Otherwise it
+    may be unreachable, and must not keep the chain from starting.
     """
     if not config.backup:
         return
@@ -66,15 +89,21 @@ def check_can_back_up(
             "a development chain can be reverted, so it has no continuous backup; use quarkparsec backup"
         )
     check_backup_settings(config, data_dir)
-    if not before.backup or before.backup.to != config.backup.to:
-        _check_is_outside(config.backup.to, data_dir.resolve(), os.path.realpath)
-        try:
-            repository = Repository(open_place(config.backup.to, data_dir))
-            repository.check_chain(genesis)
-            if config.backup.recipients is None:
-                repository.check_is_unencrypted()
-        except Unavailable as error:
-            warn(f"{error}; the cluster starts, and keeps trying to store its backup there")
+    backup, former = config.backup, before.backup or Backup("")
+    loses_keys = former.public_keys and not backup.public_keys
+    starts_over = is_new and not config.follow  # a new follower catches up instead
+    if not (starts_over or loses_keys or former.to != backup.to):
+        return
+    _check_is_outside(backup.to, data_dir.resolve(), os.path.realpath)
+    try:
+        repository = Repository(open_place(backup.to, data_dir))
+        repository.check_chain(genesis)
+        if starts_over:
+            check_new_chain_hides_nothing(repository, genesis.first_block, backup.take_over or 0)
+        if not backup.public_keys:
+            repository.check_is_unencrypted()
+    except Unavailable as error:
+        warn(f"{error}; the cluster starts, and keeps trying to store its backup there")
 
 
 def _check_is_outside(place: str, data_dir: Path, resolve: Callable[[Path], str]) -> None:

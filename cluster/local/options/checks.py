@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Final
 
 import click
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.policy import ANY, LOCALHOST, parse_proxies
 from quarkparsec.limits import SHARDS_MAX
+from quarkparsec.maintenance.backups.settings import split_keys
 from quarkparsec.operator_limits import Written, read_limit
 from quarkparsec.types import is_shard_count
 from quarkparsec.wire.autopilot import check_max_shards
+
+NO_RECIPIENTS: Final = "none"
+"""The value of `--backup-recipients` that ends the encryption."""
 
 
 def given(read: Callable[[Any], object]) -> Callable[..., object]:
@@ -58,11 +62,11 @@ def proxies(names: tuple[str, ...]) -> tuple[str, ...]:
 
 @given
 def recipients(text: str) -> tuple[str, ...]:
-    """Split a list of public keys at its commas. Trailing slashes stay, because an SSH key may end with one."""
-    keys = tuple(key.strip() for key in text.split(",") if key.strip())
+    """Split a list of public keys. The word for no encryption stays, and an empty text has no key."""
+    keys = (NO_RECIPIENTS,) if text == NO_RECIPIENTS else tuple(split_keys(text))
     # "$FIRST,$SECOND" with unset variables must not switch the encryption off.
     if text and not keys:
-        raise click.BadParameter(f"{text!r} has no key; only an empty text asks for no encryption")
+        raise click.BadParameter(f"{text!r} has no key; {NO_RECIPIENTS} asks for no encryption")
     return keys
 
 

@@ -308,7 +308,8 @@ _TABLE: Final = {
         ),
         _row(
             "--backup-recipients -> backup.recipients",
-            "Encrypt the files to these public keys of age or SSH, with commas between them. An empty text: none.",
+            "Encrypt the files to these public keys of age or SSH, with commas or line ends between them.",
+            checks.NO_RECIPIENTS,
             metavar="KEYS",
             callback=checks.recipients,
         ),
@@ -330,6 +331,12 @@ _TABLE: Final = {
             "Pruning keeps a block that isn't backed up yet until the block is this old.",
             "1d",
             metavar="TIME",
+        ),
+        _row(
+            "--backup-take-over -> backup.take_over",
+            "Begin a new timeline after this one, the latest, although the cluster lacks blocks that the place has.",
+            type=click.IntRange(1, 2**61),
+            metavar="TIMELINE",
         ),
     ],
     ("Logs", Lasts.START): [

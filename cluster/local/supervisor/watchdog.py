@@ -24,7 +24,7 @@ from typing import IO, Final, NamedTuple, Self, TypeVar
 from rich.console import Console
 
 from cluster import ROOT
-from cluster.command_line.progress import PRINTED, REPORT_VARIABLE, parse_progress
+from cluster.command_line.progress import PRINTED, REPORT_VARIABLE, STOP_NOTICE, parse_progress
 from cluster.configuration.cluster_file import GatewayConfig
 from cluster.disk.faults import takes_writes
 from cluster.gateway.port.shared_port import SharedPort
@@ -40,7 +40,7 @@ from quarkparsec.limits import STALL_MS
 from quarkparsec.primitives.restarts import CrashLoop, Restarts
 
 STOP_TIMEOUT_MS: Final = 10_000
-"""A process that hasn't stopped by then is killed. Nothing acknowledged is lost."""
+"""A process that neither stops nor says what it waits for in this time is killed. Nothing acknowledged is lost."""
 
 ETCD_STOP_MS: Final = 1_000
 """The next etcd member is stopped after this at the latest, so that those that hang are awaited together."""
@@ -214,10 +214,29 @@ class Watchdog:
             error = "" if log_start is None else uncaught_exception(self._log(child), log_start)
             return ProcessExit(status, reason, error)
         except asyncio.CancelledError:
-            await _stop(process)
+            await self._stop(child, process)
             raise
         finally:
             self.progress.end(child.name)
+
+    async def _stop(self, child: Child, process: asyncio.subprocess.Process) -> None:
+        """Terminate the `process` of `child`, and print what it has to say meanwhile. Kill it if it hangs."""
+        with contextlib.suppress(ProcessLookupError):
+            process.terminate()
+        ended, notices = asyncio.create_task(process.wait()), asyncio.Event()
+        reading = asyncio.create_task(self._read_output(child, process, notices.set))
+        try:
+            # In a task that has been cancelled, the asyncio.timeout of Python 3.11.2 raises no TimeoutError.
+            while not (await asyncio.wait([ended], timeout=STOP_TIMEOUT_MS / 1000))[0]:
+                if not notices.is_set():
+                    with contextlib.suppress(ProcessLookupError):
+                        process.kill()
+                    await ended
+                notices.clear()
+            await asyncio.wait([reading], timeout=LOG_POLL_MS / 1000)
+        finally:
+            ended.cancel()
+            reading.cancel()
 
     async def _open_log(self, child: Child) -> IO[bytes] | None:
         """Open the log file of `child`. If its disk fails, return None, which stands for this process's stderr."""
@@ -230,9 +249,14 @@ class Watchdog:
         )
         return None
 
-    async def _read_output(self, child: Child, process: asyncio.subprocess.Process) -> str:
-        """Forward a process's progress reports and contracts' console output. Returns the rest of its standard
-        output, which is the reason for its exit."""
+    async def _read_output(
+        self,
+        child: Child,
+        process: asyncio.subprocess.Process,
+        on_notice: Callable[[], None] = lambda: None,
+    ) -> str:
+        """Forward a process's progress reports, contracts' console output, and notices of its stop. Returns the rest
+        of its standard output, which is the reason for its exit."""
         reason, rest = "", b""
         while process.stdout is not None and (
             piece := await process.stdout.read(io.DEFAULT_BUFFER_SIZE)
@@ -241,6 +265,9 @@ class Watchdog:
             for line in (raw_line.decode(errors="replace") + "\n" for raw_line in lines):
                 if line.startswith(PRINTED):
                     self._console.out(f"console.log: {line[1:-1]}", highlight=False)
+                elif line.startswith(STOP_NOTICE):
+                    self._warn(line[1:-1])
+                    on_notice()
                 elif (progress := parse_progress(line)) is None:
                     reason += line
                 else:
@@ -301,14 +328,3 @@ def _write_pid(path: Path, pid: int) -> None:
     with path.open("r+b" if path.exists() else "wb") as file:
         file.write(b"%d\n" % pid)
         file.truncate()
-
-
-async def _stop(process: asyncio.subprocess.Process) -> None:
-    with contextlib.suppress(ProcessLookupError):
-        process.terminate()
-        try:
-            # In a task that has been cancelled, the asyncio.timeout of Python 3.11.2 raises no TimeoutError.
-            await asyncio.wait_for(process.wait(), STOP_TIMEOUT_MS / 1000)
-        except TimeoutError:
-            process.kill()
-            await process.wait()

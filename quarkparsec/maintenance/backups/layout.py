@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import hashlib
 import re
+from collections.abc import Collection
 from typing import Annotated, Final, NamedTuple
 
 from msgspec import Meta, Struct
@@ -42,7 +43,7 @@ _CHECKSUM_DIGITS: Final = 32
 _BLOCK_FILE: Final = re.compile(
     r"([0-9]{12,19})-([0-9]{12,19})-([0-9a-f]{16})-([0-9a-f]{16})-([0-9a-f]{32})\.qpblocks(\.age)?"
 )
-_FULL_FILE: Final = re.compile(r"[0-9]{12,19}-([0-9]{1,19})-[0-9a-f]{32}(?=\.)")
+_FULL_FILE: Final = re.compile(r"([0-9]{12,19})-([0-9]{1,19})-[0-9a-f]{32}(?=\.)")
 
 _Number = Annotated[int, Meta(ge=0, lt=2**62)]
 _Time = Annotated[int, Meta(ge=0, lt=2**37)]
@@ -109,6 +110,12 @@ class TimelineHead(Struct, frozen=True):
     """The producer's signature of an unsigned last block, once it is available."""
     exempt: Annotated[tuple[_Address, ...], Meta(max_length=EXEMPT_MAX)] | None = None
     """The contracts that the cluster has exempted from spreading; None until the timeline's first round has ended."""
+    record: TimelineRecord | None = None
+    """A copy of `timeline.json`. That file is written once, so a rule that deletes old files reaches it first."""
+    keys: str | None = None
+    """The `keys_checksum` of the last writer's recipients; None if that writer was too old to record them."""
+    other_keys_end: _Number = 0
+    """The last block whose file may be encrypted to other recipients than `keys`, or not at all."""
 
 
 class Manifest(Struct, frozen=True):
@@ -170,10 +177,23 @@ def parse_block_file_name(name: str) -> BlockFileName | None:
     return BlockFileName(parent, last, found[5], bool(found[6]))
 
 
-def parse_full_name(name: str) -> tuple[str, int] | None:
-    """Return the stem and the time in the `name` of a full backup, its manifest or a temporary file; else None."""
+class FullName(NamedTuple):
+    """The fields in the name of a full backup's file, of its manifest, or of a temporary file of either."""
+
+    block: int
+    made_s: int
+    stem: str
+
+
+def parse_full_name(name: str) -> FullName | None:
+    """Parse the `name` of a full backup's file, manifest or temporary file; None for any other name."""
     found = _FULL_FILE.match(name)
-    return None if found is None else (found[0], int(found[1]))
+    return None if found is None else FullName(int(found[1]), int(found[2]), found[0])
+
+
+def keys_checksum(recipients: Collection[str]) -> str:
+    """Return a checksum that identifies the set of `recipients`; empty if there are none."""
+    return checksum_of("\n".join(sorted(set(recipients))).encode()) if recipients else ""
 
 
 def short_hash(block_hash: bytes) -> str:

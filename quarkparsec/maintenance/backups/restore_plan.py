@@ -7,7 +7,7 @@ files' contents.
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import lru_cache
@@ -16,7 +16,13 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected
 from quarkparsec.maintenance.backups import layout
-from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, BlockFileName, BlockId, Manifest
+from quarkparsec.maintenance.backups.layout import (
+    GROUP_BLOCKS,
+    BlockFileName,
+    BlockId,
+    Manifest,
+    TimelineHead,
+)
 from quarkparsec.maintenance.backups.repository import Repository
 from quarkparsec.maintenance.backups.timelines import choose_timeline
 
@@ -54,27 +60,66 @@ class StoredBlockFile(NamedTuple):
         return self.name.path(self.timeline)
 
 
-class RestorePlan:
-    """The files that are needed to restore one target. All methods raise the errors of `Files`."""
+HeadCertificates = Mapping[int, list[Certificate]]
+"""The unverified certificates in each timeline's head.json, ordered by block."""
 
-    def __init__(self, repository: Repository, target: RestoreTarget) -> None:
-        """Raises InvalidInput, Rejected or Corrupt if `target` can't be restored from `repository`."""
+
+class RestorePlan:
+    """The files that are needed to restore one target. All methods raise the errors of `Files`.
+
+    A plan is of the moment in which it is made. What a running cluster stores or certifies later doesn't change it.
+    """
+
+    def __init__(
+        self,
+        repository: Repository,
+        target: RestoreTarget,
+        passed_over: Collection[str] = (),
+        binding: HeadCertificates | None = None,
+    ) -> None:
+        """Raises InvalidInput, Rejected or Corrupt if `target` can't be restored from `repository`.
+
+        The full backups whose stems are in `passed_over` aren't used. `binding` replaces the certificates that the
+        repository has now.
+        """
         repository.check_exists()
+        self._passed_over: Final = passed_over
         self.repository: Final = repository
         self.target: Final = target
         self.timeline: Final = choose_timeline(repository, target.timeline)
+        self.binding: Final = read_head_certificates(repository) if binding is None else binding
+        """The certificates whose blocks the restored chain must have."""
         self.head: Final = repository.head(self.timeline)
         self._group: Final = lru_cache(_GROUPS_CACHED)(self._list_group)
         self._parts: Final = [TimelinePart(self.timeline, None)]
         """The timelines that the restore reads, oldest first. The first one has the full backup."""
         self.full: Final = self._find_full()
+        self.stored: Final = self._find_stored()
+        """The number of the timeline's last block."""
         self.last: Final = self._find_last()
         """The number of the last block to restore, unless the target's time comes first."""
 
     @property
+    def full_timeline(self) -> int:
+        """The timeline that has the full backup."""
+        return self._parts[0].timeline
+
+    @property
     def full_path(self) -> str:
         """The path of the full backup's file."""
-        return f"{layout.full_folder(self._parts[0].timeline)}/{self.full.file_name}"
+        return f"{layout.full_folder(self.full_timeline)}/{self.full.file_name}"
+
+    def ending_with(self, block: int) -> RestorePlan:
+        """Return the plan that restores the earlier `block` from the same full backup."""
+        target = RestoreTarget(block, None, self.timeline, self.full.block.number)
+        return RestorePlan(self.repository, target, self._passed_over, self.binding)
+
+    def without_full(self) -> RestorePlan:
+        """Return the plan that reaches the same target from an earlier full backup. Raises Corrupt, Rejected."""
+        target = self.target._replace(timeline=self.timeline)
+        plan = RestorePlan(self.repository, target, {*self._passed_over, self.full.stem})
+        plan.check_is_complete()
+        return plan
 
     def files_with(self, number: int) -> list[StoredBlockFile]:
         """Return the files that contain block `number`, the best candidate first.
@@ -104,21 +149,25 @@ class RestorePlan:
         return file.name.last.number if end is None else min(end.number, file.name.last.number)
 
     def files_after(self, number: int) -> Iterator[StoredBlockFile]:
-        """Yield consecutive files, starting with the block after `number`, until one is missing."""
-        while files := self.files_with(number + 1):
+        """Yield consecutive files from the block after `number` on, until one is missing or the timeline ends."""
+        while number < self.stored and (files := self.files_with(number + 1)):
             yield files[0]
             number = self.last_in(files[0])
+
+    def reachable(self) -> int:
+        """Return the last block up to `last` before which no file is missing."""
+        reached = self.full.block.number
+        for file in self.files_after(reached) if reached < self.last else ():
+            if (reached := self.last_in(file)) >= self.last:
+                return self.last
+        return reached
 
     def check_is_complete(self) -> None:
         """Raise Corrupt if a file up to the target block is missing.
 
         A target time can't be checked by names alone.
         """
-        reached = self.full.block.number
-        if self.target.time_s is None and reached < self.last:
-            for file in self.files_after(reached):
-                if (reached := self.last_in(file)) >= self.last:
-                    return
+        if self.target.time_s is None and (reached := self.reachable()) < self.last:
             raise self.missing_after(reached)
 
     def missing_after(self, last_good: int) -> Corrupt:
@@ -128,24 +177,13 @@ class RestorePlan:
         cause = f"{self.repository}/{layout.blocks_folder(timeline)} lacks the file with block {last_good + 1}"
         if head is not None and last_good < head.gap_end:
             cause += f". Some blocks up to {head.gap_end} were pruned before they could be stored"
-        fulls = self.repository.full_backups(timeline)
-        if fulls and last_good < fulls[0].block.number:
+        fulls = self.repository.manifest_names(timeline)
+        if fulls and last_good < fulls[0].block and timeline != self.full_timeline:
             cause += (
-                f". That timeline's blocks before its earliest full backup, of block {fulls[0].block.number}, "
+                f". That timeline's blocks before its earliest full backup, of block {fulls[0].block}, "
                 "have expired. Another timeline may have them: see --list, and choose one with --timeline"
             )
         return stopped_at(last_good, cause)
-
-    def head_certificates(self, timelines: Iterable[int]) -> list[Certificate]:
-        """Return the unverified certificates in the head.json of each of `timelines`, ordered by block."""
-        found = []
-        for timeline in timelines:
-            is_own = timeline == self.timeline
-            head = self.head if is_own else self.repository.head(timeline)
-            for text in head.certificates if head else ():
-                with suppress(InvalidInput):
-                    found.append(Certificate.decode(bytes.fromhex(text)))
-        return sorted(found, key=lambda certificate: certificate.number)
 
     # --- searching the repository
 
@@ -168,31 +206,36 @@ class RestorePlan:
 
     def _find_full(self) -> Manifest:
         """Return the latest usable full backup of the timeline or its ancestors, which are added to `_parts`."""
-        earliest = None
         while True:
             timeline, end = self._parts[0]
-            for full in reversed(self.repository.full_backups(timeline)):
-                if end is None or full.block.number <= end.number:
-                    if self._is_usable(full):
-                        return full
-                    earliest = full
+            limits = (end.number if end else None, self.target.block, self.target.full_block)
+            last = min((limit for limit in limits if limit is not None), default=None)
+            for full in self.repository.latest_full_backups(timeline, last):
+                if self._is_usable(full):
+                    return full
             record = self.repository.record(timeline)
             if record is None or not 0 < record.parent < timeline:
-                raise self._no_full_backup_error(earliest)
+                raise self._no_full_backup_error()
             is_earlier = end is not None and end.number < record.start.number
             self._parts.insert(0, TimelinePart(record.parent, end if is_earlier else record.start))
 
     def _is_usable(self, full: Manifest) -> bool:
-        """Return whether `full` isn't later than the target, and is the requested backup if one was named."""
-        block, time_s, _, full_block = self.target
+        """Return whether `full` isn't later than the target's time, and is the requested backup if one was named."""
+        _, time_s, _, full_block = self.target
         return (
-            (block is None or full.block.number <= block)
+            full.stem not in self._passed_over
             and (time_s is None or full.block_time_s <= time_s)
             and full_block in (None, full.block.number)
         )
 
-    def _no_full_backup_error(self, earliest: Manifest | None) -> Rejected:
-        """Build the error for a missing full backup. `earliest` is the oldest one that was found unusable."""
+    def _no_full_backup_error(self) -> Rejected:
+        """Build the error for a history in which no full backup leads to the target."""
+        fulls = (
+            full
+            for timeline, end in self._parts
+            for full in self.repository.latest_full_backups(timeline, end.number if end else None)
+        )
+        earliest = min(fulls, key=lambda full: full.block.number, default=None)
         where = f"timeline {self.timeline} of {self.repository}"
         if earliest is None and (foreign := self.repository.foreign_full_backups(self.timeline)):
             return Rejected(
@@ -213,16 +256,28 @@ class RestorePlan:
             f"{earliest.block.number}, at {utc_text(earliest.block_time_s)}"
         )
 
-    def _find_last(self) -> int:
-        """Return the number of the last block to restore: the target block, or else the last one that is stored.
+    def _find_stored(self) -> int:
+        """Return the number of the timeline's last block.
 
-        Block files may be newer than head.json, if the writer was killed in between. Raises Rejected for a target
-        beyond the stored blocks, and Corrupt if there is neither a target block nor a head.json.
+        Block files may be newer than head.json, if the writer was killed in between.
         """
         groups = self.repository.groups(self.timeline)
         names = self._group(self.timeline, groups[-1])[0] if groups else []
-        stored = max([self.full.block.number, *(name.last.number for name in names)])
-        wanted = self.target.block
+        ends = [
+            self.full.block,
+            *(name.last for name in names),
+            self.head.last if self.head else None,
+        ]
+        ends += (part.end for part in self._parts)
+        return max(end.number for end in ends if end)
+
+    def _find_last(self) -> int:
+        """Return the number of the last block to restore: the target block, or else the last one that is stored.
+
+        Raises Rejected for a target beyond the stored blocks, and Corrupt if there is neither a target block nor a
+        head.json.
+        """
+        stored, wanted = self.stored, self.target.block
         if self.head is None:
             if wanted is None:
                 raise stopped_at(
@@ -231,13 +286,28 @@ class RestorePlan:
                     "damaged, so later files may be missing, too",
                 )
             return wanted
-        stored = max(stored, self.head.last.number)
         if wanted is not None and wanted > stored:
             raise Rejected(
                 f"timeline {self.timeline} of {self.repository} ends with block {stored}, before block {wanted}"
                 + ("; --list shows the other timelines" if self.timeline > 1 else "")
             )
         return stored if wanted is None else wanted
+
+
+def read_head_certificates(repository: Repository) -> HeadCertificates:
+    """Read the certificates in the head.json of every timeline."""
+    return {
+        timeline: certificates_in(repository.head(timeline)) for timeline in repository.timelines()
+    }
+
+
+def certificates_in(head: TimelineHead | None) -> list[Certificate]:
+    """Return the unverified certificates in `head` that are well-formed, ordered by block."""
+    found = []
+    for text in head.certificates if head else ():
+        with suppress(InvalidInput):
+            found.append(Certificate.decode(bytes.fromhex(text)))
+    return sorted(found, key=lambda certificate: certificate.number)
 
 
 def stopped_at(last_good: int, cause: str) -> Corrupt:

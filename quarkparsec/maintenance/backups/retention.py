@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from quarkparsec.maintenance.backups import layout
-from quarkparsec.maintenance.backups.layout import Manifest, TimelineHead
-from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.layout import Manifest
+from quarkparsec.maintenance.backups.repository import RECORD_BYTES_MAX, Repository
 
 RETRY_S_MIN: Final = 5
 """The pause after the first failed full backup."""
@@ -32,31 +32,48 @@ class FullBackupRetries:
         self._ended_s = now_s
         self._pause_s = min(RETRY_S_MAX, max(RETRY_S_MIN, 2 * self._pause_s)) if has_failed else 0
 
+    def shorten(self) -> None:
+        """Cut the pause to the shortest one, because the cause of the failures may be over."""
+        self._pause_s = min(self._pause_s, RETRY_S_MIN)
+
     def allows(self, now_s: float) -> bool:
         """Return whether the pause is over at `now_s`, so that the next full backup may start."""
         return now_s >= self._ended_s + self._pause_s
 
 
-def reaches_head(fulls: Sequence[Manifest], head: TimelineHead) -> bool:
-    """Return whether `fulls` has a full backup, and no gap lies between the latest and the last stored block."""
-    return bool(fulls) and fulls[-1].block.number >= head.gap_end
-
-
 def is_full_due(
-    fulls: Sequence[Manifest],
-    head: TimelineHead,
+    latest: Manifest | None,
+    first_usable: int,
     recipients: Sequence[str],
     every_s: int,
     now_s: int,
 ) -> bool:
-    """Return whether to make a full backup now. `fulls` are the timeline's full backups, oldest first.
+    """Return whether to make a full backup now. `latest` is the timeline's last one, if it has any.
 
-    A change of `recipients` makes one due at once, because new keys can't decrypt earlier files. A clock that is set
-    back doesn't delay it for long.
+    A full backup from before the block `first_usable` doesn't lead to the last stored block: a gap lies between them,
+    or files for other keys. A change of `recipients` makes one due at once, because new keys can't decrypt earlier
+    files. A clock that is set back doesn't delay it for long.
     """
-    if not reaches_head(fulls, head) or set(fulls[-1].recipients) != set(recipients):
+    if latest is None or latest.block.number < first_usable:
         return True
-    return abs(now_s - fulls[-1].made_s) >= every_s
+    return set(latest.recipients) != set(recipients) or abs(now_s - latest.made_s) >= every_s
+
+
+def unverified_files(repository: Repository, timeline: int) -> list[str]:
+    """Return the names of the files in the full backups' folder of `timeline` that no manifest belongs to.
+
+    Unless a full backup is being made, they are what failed or killed ones have left.
+    """
+    files, folder = repository.files, layout.full_folder(timeline)
+    names = files.list(folder)
+    stems = {name: found.stem for name in names if (found := layout.parse_full_name(name))}
+    return [
+        name
+        for name, stem in stems.items()
+        if f"{stem}.json" not in names
+        # Some servers list a new file only after a while.
+        and files.read(f"{folder}/{stem}.json", RECORD_BYTES_MAX) is None
+    ]
 
 
 def expire(repository: Repository, timeline: int, keep: int) -> None:
@@ -73,7 +90,7 @@ def expire(repository: Repository, timeline: int, keep: int) -> None:
     )
     names = []
     for name in repository.files.list(folder):
-        stem, made_s = layout.parse_full_name(name) or (None, 0)
+        _, made_s, stem = layout.parse_full_name(name) or (0, 0, None)
         # A newer file without a manifest may be an upload in progress.
         if stem and stem not in kept_stems and (stem in expired_stems or made_s < kept[-1].made_s):
             names.append(name)

@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from operator import attrgetter
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.members.attestations import Certificate
@@ -20,9 +21,11 @@ from quarkparsec.errors import Corrupt, InvalidInput, Rejected, UnknownRules
 from quarkparsec.maintenance.backups.block_file import BlockFile, blocks_in, file_bytes_max
 from quarkparsec.maintenance.backups.block_import import BlockImport
 from quarkparsec.maintenance.backups.layout import BlockId, checksum_of
+from quarkparsec.maintenance.backups.repository import READS_MAX
 from quarkparsec.maintenance.backups.restore_plan import (
     RestorePlan,
     StoredBlockFile,
+    certificates_in,
     stopped_at,
     utc_text,
 )
@@ -33,6 +36,9 @@ from quarkparsec.root.store import signature_batch
 
 Decrypt = Callable[[bytes], bytes]
 """Decrypts a file. Raises InvalidInput if none of the operator's keys opens it."""
+
+Fetch = Callable[[StoredBlockFile, int], bytes | None]
+"""Reads a block file with a size limit, like `Files.read`. It may fetch the following files ahead."""
 
 
 class RestoreOverrides(NamedTuple):
@@ -46,8 +52,14 @@ class RollForward:
     """One restore, starting from the databases of the plan's full backup."""
 
     def __init__(
-        self, plan: RestorePlan, chain: BlockImport, decrypt: Decrypt, allowed: RestoreOverrides
+        self,
+        plan: RestorePlan,
+        chain: BlockImport,
+        fetch: Fetch,
+        decrypt: Decrypt,
+        allowed: RestoreOverrides,
     ) -> None:
+        self._fetch: Final = fetch
         self._plan: Final = plan
         self._chain: Final = chain
         self._decrypt: Final = decrypt
@@ -142,14 +154,16 @@ class RollForward:
 
     def _read(self, file: StoredBlockFile) -> BlockFile:
         """Read, verify, decrypt and decode `file`. Raises InvalidInput."""
-        bytes_max = file_bytes_max(self._chain.head.shard_count)
-        try:
-            stored = self._plan.repository.files.read(file.path, bytes_max)
-        except Corrupt as error:
-            raise InvalidInput("it is too large") from error
-        if stored is None:
-            raise InvalidInput("it has been deleted meanwhile")
-        if checksum_of(stored) != file.name.checksum:
+        for _ in range(READS_MAX):
+            try:
+                stored = self._fetch(file, file_bytes_max(self._chain.head.shard_count))
+            except Corrupt as error:
+                raise InvalidInput("it is too large") from error
+            if stored is None:
+                raise InvalidInput("it has been deleted meanwhile")
+            if checksum_of(stored) == file.name.checksum:
+                break
+        else:
             raise InvalidInput("its checksum is wrong, so it was cut short or changed")
         plain = self._decrypt(stored) if file.name.is_encrypted else stored
         return BlockFile.decode(plain, self._chain.genesis)
@@ -212,8 +226,11 @@ class RollForward:
         made a follower instead, and a warning is yielded.
         """
         chain, plan = self._chain, self._plan
-        in_heads = plan.head_certificates(plan.repository.timelines())
-        for certificate in in_heads:
+        by_block = attrgetter("number")
+        in_heads = sorted(
+            (found for held in plan.binding.values() for found in held), key=by_block
+        )
+        for certificate in sorted([*in_heads, *certificates_in(plan.head)], key=by_block):
             if certificate.number <= chain.head.number:
                 with suppress(InvalidInput):  # a certificate of another history is handled below
                     chain.certify(certificate)
@@ -223,7 +240,7 @@ class RollForward:
         if not valid and chain.certificates.has_members:
             valid = [found for found in self._next_in_files() if self._is_valid(found)]
         # The members of later blocks may be unknown here, so the timeline's own head is trusted without verification.
-        claimed = filter(self._lacks_block_of, plan.head_certificates([plan.timeline]))
+        claimed = filter(self._lacks_block_of, plan.binding.get(plan.timeline, []))
         number = max((certificate.number for certificate in (*valid, *claimed)), default=0)
         if not number:
             return
@@ -265,7 +282,7 @@ def check_reaches_certified(plan: RestorePlan, allowed: RestoreOverrides) -> Non
 
     This reads only head.json, so it fails before any block is executed.
     """
-    certificates = plan.head_certificates([plan.timeline])
+    certificates = plan.binding.get(plan.timeline, [])
     if certificates and certificates[-1].number > plan.last and not allowed.before_certified:
         raise _before_certified_error(certificates[-1].number)
 

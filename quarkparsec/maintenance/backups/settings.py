@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from itertools import pairwise
 from typing import Final, NamedTuple
 from urllib.parse import parse_qsl, urlsplit
 
@@ -14,12 +15,17 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.root.retention import UNITS_S
 
 KEPT_FULL_BACKUPS_MAX: Final = 1_000
-"""The most full backups that may be kept. The writer reads all their manifests when it starts."""
+"""The most full backups that may be kept. All their manifests are read whenever one may expire."""
 
 _BUCKET: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{1,254}")
 _REGION: Final = re.compile(r"[A-Za-z0-9-]{1,63}")
 _SCHEME: Final = re.compile(r"[A-Za-z][A-Za-z0-9+.-]*:/")
 _PERIOD: Final = re.compile(r"([0-9]{1,9})([smhdwy])")
+
+_KEY: Final = re.compile(
+    r"(?:ssh|ecdsa|sk)-[a-z0-9@.-]{1,60}[ \t]+AAAA[A-Za-z0-9+/=]*|age1[a-z0-9]{20,}|AGE-SECRET-KEY-"
+)
+"""The beginning of a key, up to an SSH key's comment. It also matches keys that can't be recipients."""
 
 _CREDENTIALS: Final = (
     "credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS's other sources"
@@ -44,8 +50,9 @@ def check_backup(place: str, recipients: Sequence[str], keep: int, periods: Sequ
     if not place or "\0" in place:
         raise InvalidInput("a continuous backup needs a place: name it with --backup-to")
     parse_bucket_url(place)
-    for recipient in recipients:
-        if not recipient.startswith(("age1", "ssh-")):
+    for text in recipients:
+        keys = split_keys(text)
+        if not keys or not all(key.startswith(("age1", "ssh-")) for key in keys):
             raise InvalidInput(
                 "a backup's recipient is a public key, which begins with age1 or ssh-; "
                 "`age-keygen -y FILE` prints that of a key file"
@@ -54,6 +61,20 @@ def check_backup(place: str, recipients: Sequence[str], keep: int, periods: Sequ
         raise InvalidInput(f"a backup keeps between 1 and {KEPT_FULL_BACKUPS_MAX:,} full backups")
     for period in periods:
         parse_period_s(period)
+
+
+def split_keys(text: str) -> list[str]:
+    """Split `text` into its public keys, whatever stands between them. Lines that begin with # are ignored.
+
+    A parser of SSH keys takes all that follows a key for its comment, so no piece may hold a second key. A piece that
+    isn't a key stays, to be refused.
+    """
+    pieces = []
+    for line in text.removeprefix("\ufeff").splitlines():
+        for part in () if line.lstrip().startswith("#") else line.split(","):
+            starts = [found.start() for found in _KEY.finditer(part)]
+            pieces += [part[start:end].strip() for start, end in pairwise([0, *starts, len(part)])]
+    return [piece for piece in pieces if piece]
 
 
 def parse_bucket_url(place: str) -> BucketUrl | None:

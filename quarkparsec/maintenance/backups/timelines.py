@@ -1,30 +1,22 @@
 """Timelines, as in PostgreSQL: each is one cluster's history in a repository.
 
-A cluster writes and deletes only in its own timeline, and continues it as long as the timeline's last block is on its
-chain. A restored cluster has another secret, and a rewound cluster lacks that block, so both start a new timeline.
-Until that has a full backup of its own, it relies on its parent, the timeline from which it branches.
+A cluster writes and deletes only in its own timeline (`ownership`). Until a new timeline has a full backup, it relies
+on its parent, the timeline from which it branches.
 
-A cluster is identified by a *mark*, which is derived from its secret.
+A timeline is *current* if it is the latest one, or may have been written after the latest one began. A restore takes
+the current timeline, and asks if there are several.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left
-from collections.abc import Collection
+from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
-from quarkparsec.maintenance.backups.layout import (
-    GROUP_BLOCKS,
-    BlockId,
-    TimelineHead,
-    TimelineRecord,
-)
+from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, BlockId
 from quarkparsec.maintenance.backups.repository import Repository
-
-CLAIMS_MAX: Final = 16
-"""How many numbers a cluster tries for its new timeline, if other clusters take them first."""
 
 PARENTS_SEARCHED: Final = 4
 """How many of the latest timelines are candidates for a new timeline's parent."""
@@ -52,81 +44,127 @@ class RootBlocks(Protocol):
         """Return root block `number`. Raises PrunedHistory if it has been pruned meanwhile."""
 
 
-def can_continue(head: TimelineHead, chain: RootBlocks, marks: Collection[str]) -> bool:
-    """Return whether a cluster may append to the timeline whose head.json is `head`.
+def is_on_chain(chain: RootBlocks, block: BlockId) -> bool:
+    """Return whether `chain` has `block`, whose number must be among the kept ones."""
+    return BlockId.of(chain.block(block.number)) == block
 
-    The timeline must belong to one of the cluster's identifiers, `marks`, and its last block must be on `chain`, or
-    pruned from it. Read `head` before this call: another writer of the same cluster may store later blocks.
+
+# --- how far timelines reach
+
+
+def end_of(repository: Repository, timeline: int) -> BlockId | None:
+    """Return the last block of `timeline`, by its head.json, its block files and its full backups.
+
+    Returns None if nothing can be restored from it, because it has neither a full backup nor a parent.
+    """
+    full, record = (
+        next(repository.latest_full_backups(timeline), None),
+        repository.record(timeline),
+    )
+    if full is None and not (record and record.parent):
+        return None
+    head = repository.head(timeline)
+    ends = [
+        head.last if head else None,
+        full.block if full else None,
+        record.start if record else None,
+    ]
+    ends += (name.last for name in repository.last_block_files(timeline))
+    return max(filter(None, ends), key=lambda end: end.number)
+
+
+def current_ends(repository: Repository, timelines: Sequence[int]) -> dict[int, BlockId]:
+    """Return the last block of each current timeline among `timelines`, leaving out those that restore nothing."""
+    for index, latest in reversed([*enumerate(timelines)]):
+        if end := end_of(repository, latest):
+            earlier = _continued_after(repository, timelines[:index], latest)
+            ends = {timeline: end_of(repository, timeline) for timeline in earlier} | {latest: end}
+            return {timeline: end for timeline, end in ends.items() if end}
+    return {}
+
+
+def _continued_after(repository: Repository, earlier: Sequence[int], latest: int) -> list[int]:
+    """Return the timelines among `earlier` that may have been written after the timeline `latest` began."""
+    record = repository.record(latest) if earlier else None
+    return [
+        timeline
+        for timeline in earlier
+        if record is None
+        or ((head := repository.head(timeline)) is not None and head.written_s > record.begun_s)
+    ]
+
+
+def warnings_of_further(repository: Repository, chosen: int) -> Iterator[str]:
+    """Yield a warning for each timeline that has later blocks than the timeline `chosen`."""
+    others = [timeline for timeline in repository.timelines() if timeline != chosen]
+    own = end_of(repository, chosen) if others else None
+    for timeline in others:
+        end = end_of(repository, timeline)
+        if end is not None and (own is None or end.number > own.number):
+            state = f"ends with block {own.number}" if own else "can't be restored"
+            yield (
+                f"Warning: timeline {timeline} reaches block {end.number}, and timeline {chosen} {state}. "
+                f"To restore that one instead, add --timeline {timeline}"
+            )
+
+
+# --- choosing a timeline
+
+
+def current_timelines(repository: Repository, wanted: int | None) -> list[int]:
+    """Return the timeline `wanted`, or else all current ones, the latest last.
+
+    Raises InvalidInput if there is no such timeline.
+    """
+    timelines = repository.timelines()
+    if not timelines:
+        raise InvalidInput(f"{repository} has no backup yet")
+    if wanted is None:
+        *earlier, latest = timelines
+        return [*_continued_after(repository, earlier, latest), latest]
+    if wanted not in timelines:
+        raise InvalidInput(f"{repository} has no timeline {wanted}; --list shows those it has")
+    return [wanted]
+
+
+def choose_timeline(repository: Repository, wanted: int | None) -> int:
+    """Return the timeline to restore: `wanted`, or else the only current one.
+
+    Raises Rejected if there are several: the latest may come from a test restore, while the real chain continued.
+    Raises InvalidInput if there is no such timeline.
+    """
+    *earlier, latest = current = current_timelines(repository, wanted)
+    if earlier:
+        ends = {timeline: end_of(repository, timeline) for timeline in current}
+        reached = (
+            f"timeline {timeline} "
+            + (f"reaches block {end.number}" if end else "restores nothing")
+            for timeline, end in ends.items()
+        )
+        raise Rejected(
+            f"timeline {earlier[0]} of {repository} may have continued after timeline {latest} began; "
+            f"choose one with --timeline: {', '.join(reached)}. --list shows them"
+        )
+    return latest
+
+
+def find_branch(
+    repository: Repository, earlier: Sequence[int], chain: RootBlocks
+) -> tuple[int, int]:
+    """Return the block at which a new timeline for `chain` starts, and its parent among the timelines `earlier`.
+
+    The parent is the recent timeline that shares the most blocks with `chain`. If none shares any, the parent is 0,
+    and the timeline starts at the chain's head.
     """
     kept = chain.kept()
-    if head.cluster not in marks or head.last.number > kept.head:
-        return False
-    return head.last.number < kept.oldest or _is_on_chain(chain, head.last)
-
-
-def find_own_timeline(
-    repository: Repository, chain: RootBlocks, marks: Collection[str]
-) -> int | None:
-    """Return the timeline that the cluster with `marks` can continue; None if it must start a new one.
-
-    Only its latest timeline counts. An earlier one was abandoned for a reason that pruning may have hidden since.
-    """
-    for timeline in reversed(repository.timelines()):
-        head = repository.head(timeline)
-        if head is not None and head.cluster in marks:
-            return timeline if can_continue(head, chain, marks) else None
-    return None
-
-
-def begin_timeline(repository: Repository, chain: RootBlocks, mark: str, now_s: int) -> int:
-    """Start a timeline for the cluster with `mark`, and return its number. Raises Unavailable.
-
-    It branches from the recent timeline that shares the most blocks with `chain`, if there is one.
-    """
-    earlier, kept = repository.timelines(), chain.kept()
     branches = (
         (_last_shared(repository, timeline, chain, kept), timeline)
         for timeline in earlier[-PARENTS_SEARCHED:]
     )
-    number, parent = max(
+    return max(
         ((shared, timeline) for shared, timeline in branches if shared is not None),
         default=(kept.head, 0),
     )
-    start = chain.block(number)
-    record = TimelineRecord(mark, now_s, BlockId.of(start), parent)
-    first = max(earlier, default=0) + 1
-    for timeline in range(first, first + CLAIMS_MAX):
-        if timeline > 1 and _try_join(repository, timeline - 1, chain, mark):
-            return timeline - 1
-        if repository.claim_timeline(timeline, record):
-            head = TimelineHead(mark, now_s, record.start, start.header.timestamp)
-            repository.write_head(timeline, head)
-            return timeline
-    raise Unavailable(f"other clusters keep creating timelines in {repository}")
-
-
-def _try_join(repository: Repository, timeline: int, chain: RootBlocks, mark: str) -> bool:
-    """Return whether another writer of this cluster has just started `timeline`, so that this writer can share it.
-
-    Write its head if that is missing. Starting a further timeline would hide this one's full backup from a restore.
-    """
-    record = repository.record(timeline)
-    if record is None or record.cluster != mark:
-        return False
-    if (head := repository.head(timeline)) is not None:
-        return can_continue(head, chain, [mark])
-    kept, start = chain.kept(), record.start
-    if repository.groups(timeline) or not (
-        kept.oldest <= start.number <= kept.head and _is_on_chain(chain, start)
-    ):
-        return False
-    time_s = chain.block(start.number).header.timestamp
-    repository.write_head(timeline, TimelineHead(mark, record.begun_s, start, time_s))
-    return True
-
-
-def _is_on_chain(chain: RootBlocks, block: BlockId) -> bool:
-    return BlockId.of(chain.block(block.number)) == block
 
 
 def _last_shared(
@@ -137,14 +175,23 @@ def _last_shared(
     That block ends one of the full backups or later block files of `timeline`, and is still kept on `chain`. Returns
     None if there is no such block.
     """
-    fulls = [full.block for full in repository.full_backups(timeline)]
-    lowest = fulls[0].number if fulls else 0
-    if not fulls and not ((record := repository.record(timeline)) and record.parent):
+    names = repository.manifest_names(timeline)
+    if not names and not ((record := repository.record(timeline)) and record.parent):
         return None
-    numbers = range(max(lowest, kept.oldest), kept.head + 1)
-    shared = [
-        full.number for full in fulls if full.number in numbers and _is_on_chain(chain, full)
-    ]
+    numbers = range(max(names[0].block if names else 0, kept.oldest), kept.head + 1)
+    shared = _last_shared_file_end(repository, timeline, chain, numbers)
+    for full in repository.latest_full_backups(timeline, kept.head):
+        if full.block.number < (numbers.start if shared is None else shared):
+            break
+        if is_on_chain(chain, full.block):
+            return full.block.number
+    return shared
+
+
+def _last_shared_file_end(
+    repository: Repository, timeline: int, chain: RootBlocks, numbers: range
+) -> int | None:
+    """Return the last of `numbers` at which a block file of `timeline` ends with a block of `chain`, if any."""
     for group in reversed(repository.groups(timeline)):
         if numbers.start - 2 * GROUP_BLOCKS < group < numbers.stop:
             names = repository.block_files(timeline, group)
@@ -152,33 +199,6 @@ def _last_shared(
                 (name.last for name in names if name.last.number in numbers),
                 key=lambda end: end.number,
             )
-            count = bisect_left(ends, True, key=lambda end: not _is_on_chain(chain, end))
-            if count:
-                return max([*shared, ends[count - 1].number])
-    return max(shared, default=None)
-
-
-def choose_timeline(repository: Repository, wanted: int | None) -> int:
-    """Return the timeline to restore: `wanted`, or else the latest.
-
-    Without `wanted`, raises Rejected if an earlier timeline may have been written after the latest began: the latest
-    may then come from a test restore, while the real chain continued. Raises InvalidInput if there is no such
-    timeline.
-    """
-    timelines = repository.timelines()
-    if not timelines:
-        raise InvalidInput(f"{repository} has no backup yet")
-    if wanted is not None:
-        if wanted not in timelines:
-            raise InvalidInput(f"{repository} has no timeline {wanted}; --list shows those it has")
-        return wanted
-    *earlier, latest = timelines
-    record = repository.record(latest) if earlier else None
-    for timeline in earlier:
-        head = repository.head(timeline)
-        if record is None or (head is not None and head.written_s > record.begun_s):
-            raise Rejected(
-                f"timeline {timeline} of {repository} may have continued after timeline {latest} began; "
-                "choose one with --timeline. --list shows them"
-            )
-    return latest
+            if count := bisect_left(ends, True, key=lambda end: not is_on_chain(chain, end)):
+                return ends[count - 1].number
+    return None

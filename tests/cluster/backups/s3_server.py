@@ -1,10 +1,13 @@
-"""A real S3 server on loopback: SeaweedFS, with one user."""
+"""A real S3 server on loopback: SeaweedFS, with one user. A proxy before it makes troubles."""
 
+import http.client
 import json
 import os
 import shutil
 import subprocess
-from contextlib import contextmanager, suppress
+import threading
+from contextlib import closing, contextmanager, suppress
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import NamedTuple
 
 import boto3
@@ -98,3 +101,44 @@ def _takes_files(client, process):
     with suppress(BotoCoreError, ClientError):
         return client.put_object(Bucket=BUCKET, Key="probe", Body=bytes(2**16))
     return False
+
+
+@contextmanager
+def troubled(server, rule):
+    """`server` behind a proxy. For each request, which has a `body`, `rule` returns a false value to pass it on,
+    "cut" to break its answer in the middle, or the status and the code of an error."""
+
+    class Relay(BaseHTTPRequestHandler):
+        protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+
+        def relay(self):
+            self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+            if isinstance(verdict := rule(self), tuple):
+                status, headers = verdict[0], []
+                body = f"<Error><Code>{verdict[1]}</Code></Error>".encode()
+            else:
+                address = server.endpoint.removeprefix("http://")
+                with closing(http.client.HTTPConnection(address)) as connection:
+                    connection.request(self.command, self.path, self.body, dict(self.headers))
+                    answer = connection.getresponse()
+                    status, headers, body = answer.status, answer.getheaders(), answer.read()
+            self.send_response_only(status)
+            for name, value in headers:
+                if name.lower() not in ("content-length", "transfer-encoding", "connection"):
+                    self.send_header(name, value)
+            self.send_header("Content-Length", str(len(body)))
+            self.end_headers()
+            self.close_connection = verdict == "cut"
+            self.wfile.write(body[: len(body) // 2] if verdict == "cut" else body)
+
+        do_GET = do_PUT = do_POST = do_DELETE = relay  # noqa: N815 - the names are the library's
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Relay) as proxy:
+        proxy.handle_error = lambda *_: None  # clients are killed in the middle of requests
+        thread = threading.Thread(target=proxy.serve_forever, args=(0.01,))
+        thread.start()
+        try:
+            yield server._replace(endpoint=f"http://127.0.0.1:{proxy.server_port}")
+        finally:
+            proxy.shutdown()
+            thread.join()

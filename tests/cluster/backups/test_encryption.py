@@ -1,10 +1,12 @@
 """Our files and keys are those of the command `age`."""
 
+import base64
 import io
 import os
 import shutil
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 
 import pyrage
@@ -115,3 +117,50 @@ def test_a_key_in_place_of_its_file_is_not_repeated():
     with pytest.raises(InvalidInput, match="takes the name of a file") as refusal:
         Identities([Path(key)])
     assert key not in str(refusal.value)
+
+
+def ssh_key(path, *options):
+    if shutil.which("ssh-keygen") is None:
+        pytest.skip("needs ssh-keygen, which Debian has in openssh-client")
+    output_of("ssh-keygen", "-q", "-N", "", "-f", path, *(options or ("-t", "ed25519")))
+    return path.with_suffix(".pub").read_text()
+
+
+@pytest.mark.slow
+def test_each_of_several_keys_in_one_text_or_one_file_counts(tmp_path):
+    paths = [tmp_path / name for name in ("alice", "bob", "carol")]
+    public = [ssh_key(paths[0]), ssh_key(paths[1]), own_key(paths[2])]
+    stored = Recipients(["".join(public)]).encrypt(b"plain")
+    assert [Identities([path]).decrypt(stored) for path in paths] == [b"plain"] * 3
+    (tmp_path / "all").write_text(
+        "".join(path.read_text() for path in paths).replace("\n", "\r\n")
+    )
+    for key in public:
+        assert (
+            Identities([tmp_path / "all"]).decrypt(Recipients([key]).encrypt(b"plain")) == b"plain"
+        )
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("options", "cause"),
+    [("-t rsa -b 2048 -m PKCS8", "PKCS #8"), ("-t ed25519 -a 1 -N hunter2", "a passphrase")],
+)
+def test_a_private_key_that_needs_a_conversion_works_after_the_advised_one(
+    options, cause, tmp_path
+):
+    stored = Recipients([ssh_key(key := tmp_path / "key", *options.split())]).encrypt(b"plain")
+    with pytest.raises(InvalidInput, match=f"{cause}.*`ssh-keygen -p -N '' -f COPY`"):
+        Identities([key])
+    output_of("ssh-keygen", "-p", "-N", "", "-f", key, "-P", "hunter2")
+    assert Identities([key]).decrypt(stored) == b"plain"
+
+
+@pytest.mark.parametrize(
+    ("bits", "is_usable"), [(2_040, False), (2_048, True), (4_096, True), (4_104, False)]
+)
+def test_the_size_of_a_key_of_rsa_is_named(bits, is_usable):
+    fields = b"ssh-rsa", b"\x01\x00\x01", b"\x00" + b"\xff" * (bits // 8)
+    encoded = base64.b64encode(b"".join(len(field).to_bytes(4) + field for field in fields))
+    with nullcontext() if is_usable else pytest.raises(InvalidInput, match="2,048 to 4,096 bits"):
+        Recipients([f"ssh-rsa {encoded.decode()}"])

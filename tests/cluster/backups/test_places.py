@@ -1,22 +1,36 @@
 """A folder and a bucket do the same for a repository."""
 
+import base64
+import errno
+import hashlib
 import io
 import os
+import shutil
+import stat
 import sys
 import threading
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from types import SimpleNamespace
 from urllib.parse import parse_qs, urlsplit
 
 import psutil
 import pytest
 
-from cluster.backups import bucket
+from cluster.backups import bucket, patience
+from cluster.backups.patience import PatientPlace
 from cluster.backups.place import open_place
 from cluster.disk import workspace
-from quarkparsec.errors import Corrupt, DiskFull, InvalidInput, Rejected, Unavailable
-from tests.cluster.backups.s3_server import ACCESS_KEY, s3_server
+from quarkparsec.errors import (
+    Corrupt,
+    DiskFull,
+    InvalidInput,
+    QuarkparsecError,
+    Rejected,
+    Unavailable,
+)
+from tests.cluster.backups.s3_server import ACCESS_KEY, SECRET_KEY, s3_server, troubled
 from tests.cluster.free_port import free_port
 
 pytestmark = pytest.mark.processes
@@ -93,12 +107,121 @@ def test_a_full_disk_is_named_and_leaves_no_part_of_a_file(tmp_path, monkeypatch
     assert not list(tmp_path.iterdir())
 
 
-def test_a_folder_beside_the_data_directory_leaves_room_for_the_chain(tmp_path, monkeypatch):
-    monkeypatch.setattr(workspace, "BACKUP_RESERVE_BYTES", 2**62)
-    with pytest.raises(DiskFull):
-        open_place(str(tmp_path), data_dir=tmp_path).write("file", b"")
+@pytest.mark.parametrize(
+    ("data_short", "place_short", "is_refused"),
+    [(1, 1, True), (0, 1, False), (1, 0, False)],
+    ids=["shared room", "a small disk for the backup", "a full disk under the chain"],
+)
+def test_a_folder_leaves_room_for_the_chain_whatever_its_device(
+    data_short, place_short, is_refused, tmp_path, monkeypatch
+):
+    def disk_usage(folder):
+        short_bytes = place_short if folder == tmp_path else data_short
+        return SimpleNamespace(free=workspace.BACKUP_RESERVE_BYTES - short_bytes)
+
+    monkeypatch.setattr(shutil, "disk_usage", disk_usage)
+    with pytest.raises(DiskFull) if is_refused else nullcontext():
+        open_place(str(tmp_path), data_dir=Path("/dev")).write("file", b"")
+    assert (tmp_path / "file").exists() != is_refused
+
+
+def test_a_share_that_cannot_sync_folders_takes_files(tmp_path, monkeypatch):
+    def fsync(descriptor):
+        if stat.S_ISDIR(os.fstat(descriptor).st_mode):
+            raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
+
+    monkeypatch.setattr(os, "fsync", fsync)
+    place = open_place(str(tmp_path))
+    place.create("timelines/1/first", b"1")
+    place.write("timelines/1/a/b/second", b"2")
+    place.delete("timelines/1", ["first"])
+    assert [path.name for path in tmp_path.rglob("*") if path.is_file()] == ["second"]
+
+
+def test_a_disk_that_is_unmounted_during_a_round_gets_no_file_on_its_mount_point(tmp_path):
+    place = open_place(str(tmp_path))
+    with pytest.raises(Unavailable, match="mount its disk"):
+        place.write("timelines/1/head.json", b"")
+    with pytest.raises(Unavailable, match="mount its disk"):
+        place.upload("timelines/1/full/file", io.BytesIO())
     assert not list(tmp_path.iterdir())
-    open_place(str(tmp_path), data_dir=Path("/dev")).write("file", b"on another disk")
+
+
+@pytest.mark.parametrize("start", [0, 1, 8, 9])
+def test_a_download_begins_at_any_byte(place, start):
+    place.write("file", b"123456789")
+    assert b"".join(place.download("file", start)) == b"123456789"[start:]
+
+
+def test_a_bucket_with_object_lock_takes_small_and_large_files(server):
+    contents = os.urandom(9 * 2**20)
+
+    def demand_checksum(request):
+        checksum = base64.b64encode(hashlib.md5(request.body, usedforsecurity=False).digest())
+        is_missing = (
+            request.command == "PUT" and request.headers["Content-MD5"] != checksum.decode()
+        )
+        return is_missing and (400, "InvalidRequest")
+
+    with troubled(server, demand_checksum) as proxy:
+        place = open_place(proxy.url("locked"))
+        place.create("first", b"")
+        place.write("second", b"small")
+        place.upload("third", io.BytesIO(contents))
+        assert b"".join(place.download("third")) == contents
+
+
+@pytest.mark.parametrize("at_first", ["expired", "missing"])
+def test_new_credentials_are_read_after_a_refusal(at_first, server, tmp_path, monkeypatch):
+    monkeypatch.delenv("AWS_ACCESS_KEY_ID")
+    monkeypatch.delenv("AWS_SECRET_ACCESS_KEY")
+    monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(path := tmp_path / "credentials"))
+    profile = f"[default]\naws_access_key_id = {ACCESS_KEY}\naws_secret_access_key = "
+    path.write_text(f"{profile}former" if at_first == "expired" else "")
+    place = open_place(server.url("rotated"))
+    with pytest.raises(Rejected):
+        place.write("file", b"")
+    path.write_text(profile + SECRET_KEY)
+    place.write("file", b"")
+
+
+@pytest.mark.parametrize(
+    ("answer", "advice"),
+    [
+        ((403, "RequestTimeTooSkewed"), "set the clock"),
+        ((507, "XMinioStorageFull"), "is full .* lower --backup-keep"),
+        ((403, "QuotaExceeded"), "is full"),
+        ((400, "XMinioAdminBucketQuotaExceeded"), "is full"),
+    ],
+)
+def test_a_refusal_names_its_cause(answer, advice, server, monkeypatch):
+    monkeypatch.setattr(bucket, "ATTEMPTS", 1)
+    with (
+        troubled(server, lambda _: answer) as proxy,
+        pytest.raises(QuarkparsecError, match=advice),
+    ):
+        open_place(proxy.url("chain")).write("file", b"")
+
+
+@pytest.mark.parametrize("knows_ranges", [True, False])
+def test_a_download_that_keeps_breaking_resumes_where_it_broke(knows_ranges, server, monkeypatch):
+    monkeypatch.setattr(patience, "PAUSE_S_MAX", 0)
+    contents, starts = os.urandom(12 * 2**20), []
+    open_place(server.url("broken")).write("file", contents)
+
+    def break_twice(request):
+        starts.append(request.headers["Range"])
+        return len(starts) <= 2 and "cut"
+
+    with troubled(server, break_twice) as proxy:
+        place = open_place(proxy.url("broken"))
+        if not knows_ranges:
+            place._client.meta.events.register(
+                "before-parameter-build.s3.GetObject",
+                lambda params, **_: params.pop("Range", None),
+            )
+        assert b"".join(PatientPlace(place, print).download("file")) == contents
+    assert [start is not None for start in starts] == [False, knows_ranges, knows_ranges]
 
 
 def test_a_server_that_is_away_and_missing_credentials_are_named(server, monkeypatch):

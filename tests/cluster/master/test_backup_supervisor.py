@@ -135,3 +135,40 @@ def test_the_next_leading_master_expects_a_backup_only_in_the_same_place(supervi
     assert (at_first, bool(status.place)) == ("", True)
     assert asyncio.run(scene(told(status)))[0] == status.place
     assert asyncio.run(scene(told(BackupStatus(place="another"))))[0] == ""
+
+
+@pytest.mark.parametrize(
+    ("code", "said"),
+    [
+        ("sys.stdin.read(); report(10, full_block=0)", ""),
+        ("sys.stdin.read(); report(9, full_block=0)", "lacks block 10. "),
+        ("sys.stdin.read(); report(9, full_block=10)", ""),
+        ("sys.stdin.read(); report(0, fault='full')", "lacks the blocks 8 to 10 (full). "),
+        ("sys.stdin.read(); report(10)", "has no full backup yet. "),
+        ("sys.stdin.read(); report(10, full_block=0, gap_end=9)", "ends before block 9. "),
+        ("import time; time.sleep(999)", "lacks the blocks 8 to 10. "),
+    ],
+)
+def test_a_stop_says_what_the_backup_lacks(supervising, monkeypatch, code, said):
+    lines = []
+    monkeypatch.setattr(backup_supervisor, "say_while_stopping", lines.append)
+    monkeypatch.setattr(
+        backup_supervisor, "FINISH_MS", 50 if "sleep" in code else 1_000 * PATIENCE_S
+    )
+    monkeypatch.setattr(backup_supervisor, "NOTICE_MS", 1_000 * PATIENCE_S)
+
+    async def lead():
+        async with supervising(f"report(7, full_block=0); {code}"):
+            await asyncio.Event().wait()
+
+    async def scene():
+        leading = asyncio.create_task(lead())
+        await until(lambda: supervising.window.needed_from)
+        leading.cancel()
+        with suppress(asyncio.CancelledError):
+            await leading
+
+    asyncio.run(scene())
+    warnings = [line for line in lines if line.startswith("Warning")]
+    assert [said in line for line in warnings] == [True] * bool(said)
+    assert any(line.startswith("Waiting") for line in lines) == ("sleep" in code)

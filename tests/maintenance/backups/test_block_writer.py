@@ -1,15 +1,20 @@
 """Whatever fails, and whoever else writes, all that a writer reports as stored can be restored."""
 
+import itertools
 from contextlib import suppress
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.errors import Corrupt, InvalidInput, Rejected, Unavailable
 from quarkparsec.maintenance.backups import block_writer
+from quarkparsec.maintenance.backups.block_file import BlockFile
 from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.restore_plan import certificates_in
 from quarkparsec.maintenance.backups.retention import expire, is_full_due
 from tests.maintenance.backups.worlds import (
+    Keys,
     MemoryFiles,
     add_full,
     backed_up,
@@ -19,6 +24,12 @@ from tests.maintenance.backups.worlds import (
     store_all,
 )
 from tests.settings import amount
+from tests.simulation.theft.blocks import HONEST, forge_of
+
+
+def is_due(files, end, every_s, now_s):
+    latest = next(Repository(files).latest_full_backups(end.timeline), None)
+    return is_full_due(latest, end.head.gap_end, (), every_s, now_s)
 
 
 @pytest.mark.parametrize("seed", range(amount("BACKUP_SEEDS", 60, quick=4)))
@@ -44,8 +55,7 @@ def test_failures_kills_and_second_writers_lose_no_stored_block(seed):
         with suppress(Unavailable):
             end = writers[0].store_next(now_s)
             reported = max(reported, end.head.last.number)
-            fulls = Repository(files).full_backups(end.timeline)
-            if is_full_due(fulls, end.head, (), 8, now_s):
+            if is_due(files, end, 8, now_s):
                 add_full(files, end.timeline, chain, now_s)
                 full_timeline = end.timeline
                 expire(Repository(files), end.timeline, keep)
@@ -66,7 +76,7 @@ def test_an_idle_chain_writes_nothing_and_a_restart_lists_no_block_files():
     before, files.listed = dict(files.contents), []
     assert store_all(chain.writer(files), now_s=99).head.last.number == 8
     assert files.contents == before
-    assert files.listed == ["timelines", "timelines/1/full", "timelines"]
+    assert set(files.listed) == {"timelines", "timelines/1/full"}
 
 
 @pytest.mark.parametrize("limit", ["FILE_BLOCKS", "FILE_BYTES"])
@@ -133,7 +143,7 @@ def test_after_a_gap_a_full_backup_is_due_and_both_sides_can_be_restored():
     chain.oldest = 6
     end = store_all(writer)
     assert (end.timeline, end.head.gap_end) == (1, 14)
-    assert is_full_due(Repository(files).full_backups(1), end.head, (), 1_000, 0)
+    assert is_due(files, end, 1_000, 0)
     chain.grow(2)
     store_all(writer)
     with pytest.raises(Corrupt, match=r"up to 14 were pruned .* last good block is 4;"):
@@ -141,7 +151,7 @@ def test_after_a_gap_a_full_backup_is_due_and_both_sides_can_be_restored():
     add_full(files, 1, chain)
     chain.grow(2)
     end = store_all(writer)
-    assert not is_full_due(Repository(files).full_backups(1), end.head, (), 1_000, 0)
+    assert not is_due(files, end, 1_000, 0)
     assert [restore(files, chain, block=block).head.number for block in (4, None)] == [4, 18]
 
 
@@ -161,11 +171,11 @@ def test_an_empty_mount_point_gets_no_backup_and_the_disk_that_returns_catches_u
 def test_a_deleted_timeline_is_begun_again():
     chain = empty_chain()
     files, writer = backed_up(chain, 4)
-    before = writer.store_next(0)
+    before = writer.progress
     files.contents = {"repository.json": files.contents["repository.json"]}
     after = writer.store_next(0)
     assert (after.timeline, after.head.last.number) == (1, 4)
-    assert after.opening != before.opening
+    assert writer.progress.opening != before.opening
 
 
 def test_the_repository_of_another_chain_is_left_alone():
@@ -176,17 +186,19 @@ def test_the_repository_of_another_chain_is_left_alone():
     assert files.contents == before
 
 
-@pytest.mark.parametrize("encrypted", ["full backup", "blocks"])
+@pytest.mark.parametrize("encrypted", ["full backup", "blocks", "nothing yet"])
 @pytest.mark.parametrize("is_restored", [False, True])
-def test_a_writer_without_keys_adds_to_an_encrypted_place_only_on_purpose(encrypted, is_restored):
+def test_a_writer_without_keys_never_adds_to_an_encrypted_place(encrypted, is_restored):
     chain, files = empty_chain(), MemoryFiles()
-    first = chain.writer(files, encrypt=lambda plain: plain[::-1])
+    first = chain.writer(files, Keys("age1key"))
     first.store_next(0)
     if encrypted == "blocks":
         chain.grow()
         store_all(first)
-    else:
+    elif encrypted == "full backup":
         add_full(files, 1, chain, recipients=("age1key",))
+    if encrypted != "nothing yet":  # as release 0.11.0 has written it
+        Repository(files).write_head(1, replace(first.progress.head, keys=None, record=None))
     later, before = (
         chain.copy(chain.head, "second") if is_restored else chain,
         dict(files.contents),
@@ -197,4 +209,46 @@ def test_a_writer_without_keys_adds_to_an_encrypted_place_only_on_purpose(encryp
         with pytest.raises(InvalidInput, match="has backups that are encrypted"):
             without_keys.store_next(0)
     assert files.contents == before
-    assert store_all(later.writer(files, is_plain_on_purpose=True)).head.last.number == later.head
+
+
+@pytest.mark.parametrize("failing_path", [".qpblocks", "head.json"])
+def test_rounds_that_keep_failing_leave_one_file(failing_path):
+    chain, files = empty_chain(), MemoryFiles()
+    writer, write = chain.writer(files, Keys("key")), files.write
+    add_full(files, writer.store_next(0).timeline, chain)
+
+    def write_without_an_answer(path, contents):
+        if failing_path not in path or failing_path == ".qpblocks":
+            write(path, contents)
+        if failing_path in path:
+            raise Unavailable("no answer")
+
+    files.write = write_without_an_answer
+    for _ in range(4):
+        chain.grow()
+        with pytest.raises(Unavailable):
+            writer.store_next(0)
+    assert len(files.of_timeline(1, "blocks")) == 1
+    files.write = write
+    assert writer.store_next(0).is_behind
+    store_all(writer)
+    assert restore(files, chain, keys=Keys("key")).head.number == 4
+
+
+@pytest.mark.parametrize("extra", [0, 1])
+def test_a_head_has_a_limited_number_of_certificates_and_none_is_skipped(extra, monkeypatch):
+    monkeypatch.setattr(block_writer, "CERTIFICATES_MAX", 3)
+    chain = empty_chain(has_members=True)
+    files, writer = backed_up(chain, 4)
+    for number in range(1, 4 + extra):
+        chain.certificates.append(forge_of(False).certificate(chain.block(number), HONEST))
+    in_head = [found.number for found in certificates_in(writer.store_next(0).head)]
+    assert in_head == [1, 2, 3 + extra]
+    for _ in range(2):
+        chain.grow()
+        store_all(writer)
+    stored = [
+        BlockFile.decode(contents, chain.genesis).certificates
+        for contents in files.of_timeline(1, "blocks").values()
+    ]
+    assert [*itertools.chain(*stored)] == [found.encode() for found in chain.certificates]

@@ -79,7 +79,7 @@ def test_the_latest_full_backup_before_the_target_is_taken_unless_another_is_nam
 def test_blocks_that_have_expired_in_a_branch_point_to_the_other_timelines():
     chain = empty_chain()
     files, _ = backed_up(chain, 3, 3)
-    branch = chain.copy(3, "restored")
+    branch = chain.rewound(3, "restored")
     writer = branch.writer(files)
     for _ in range(3):
         branch.grow(2)

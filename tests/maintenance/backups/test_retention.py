@@ -66,16 +66,15 @@ def test_old_drafts_go_but_neither_a_later_upload_nor_a_file_of_somebody_else(th
 
 def test_a_full_backup_is_due_at_first_on_schedule_and_for_new_recipients():
     chain = empty_chain()
-    files, writer = backed_up(chain)
-    head, fulls = writer.store_next(0).head, [add_full(files, 1, chain, 1_000, ("age1a", "age1b"))]
-    assert is_full_due([], head, (), 100, 1_000)
-    due = [
-        now_s
-        for now_s in (900, 901, 1_099, 1_100)
-        if is_full_due(fulls, head, ("age1b", "age1a"), 100, now_s)
-    ]
+    full, keys = (
+        add_full(backed_up(chain, 2)[0], 1, chain, 1_000, ("age1a", "age1b")),
+        ("age1b", "age1a"),
+    )
+    assert is_full_due(None, 0, (), 100, 1_000)
+    due = [now_s for now_s in (900, 901, 1_099, 1_100) if is_full_due(full, 0, keys, 100, now_s)]
     assert due == [900, 1_100]
-    assert is_full_due(fulls, head, ("age1a",), 100, 1_000)
+    assert is_full_due(full, 0, ("age1a",), 100, 1_000)
+    assert [is_full_due(full, first, keys, 100, 1_000) for first in (2, 3)] == [False, True]
 
 
 def test_failed_full_backups_are_tried_ever_more_rarely_up_to_a_limit():

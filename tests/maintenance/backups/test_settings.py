@@ -1,9 +1,16 @@
 """Places and periods as operators write them."""
 
+from itertools import permutations
+
 import pytest
 
 from quarkparsec.errors import InvalidInput
-from quarkparsec.maintenance.backups.settings import check_backup, parse_bucket_url, parse_period_s
+from quarkparsec.maintenance.backups.settings import (
+    check_backup,
+    parse_bucket_url,
+    parse_period_s,
+    split_keys,
+)
 
 
 @pytest.mark.parametrize(
@@ -56,3 +63,37 @@ def test_a_period_has_a_unit(text):
     assert parse_period_s("90m") == 5_400
     with pytest.raises(InvalidInput, match="isn't a period"):
         parse_period_s(text)
+
+
+ALICE, BOB = f"ssh-ed25519 AAAAC3{'a' * 61}/", f"ssh-rsa AAAAB3{'b/+' * 120}=="
+CAROL = f"age1{'c' * 58}"
+
+
+@pytest.mark.parametrize("between", [",", ", ", "\n", "\r\n", "\n\n# a comment\n", " ", "\t"])
+@pytest.mark.parametrize("comment", ["", " alice@office", " the key of Alice"])
+def test_every_key_of_a_list_counts_whatever_stands_between_them(between, comment):
+    for keys in permutations([ALICE + comment, BOB + comment, CAROL]):
+        assert split_keys(f"\ufeff{between.join(keys)}{between}") == list(keys)
+
+
+@pytest.mark.parametrize("between", [";", "\\n", ":"])
+def test_no_key_hides_in_the_comment_of_another(between):
+    assert split_keys(f"{ALICE} alice{between}{BOB} bob{between}{CAROL}")[1:] == [
+        f"{BOB} bob{between}",
+        CAROL,
+    ]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        f"{ALICE} ecdsa-sha2-nistp256 AAAAE2Vj",
+        f"{ALICE} AGE-SECRET-KEY-1X",
+        f"{ALICE}\nbob",
+        "",
+        "# none",
+    ],
+)
+def test_a_list_with_anything_but_usable_keys_is_refused(text):
+    with pytest.raises(InvalidInput, match="is a public key"):
+        check_backup("/mnt", [text], 1, [])

@@ -1,5 +1,6 @@
 """No history writes over another, and each can be restored."""
 
+import re
 from random import Random
 
 import pytest
@@ -7,6 +8,7 @@ import pytest
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.maintenance.backups.repository import Repository
 from quarkparsec.maintenance.backups.retention import expire
+from quarkparsec.maintenance.backups.timelines import warnings_of_further
 from tests.maintenance.backups.worlds import add_full, backed_up, empty_chain, restore, store_all
 from tests.settings import amount
 
@@ -23,7 +25,7 @@ def test_restored_and_rewound_chains_get_timelines_of_their_own(seed):
         chain = histories[timeline] = source.copy(chance.randrange(source.head), mark)
         chain.grow(chance.randrange(3), after_s=timeline)
         others = dict(files.contents)
-        writer = chain.writer(files)
+        writer = chain.writer(files, takes_over=timeline - 1)
         for _ in range(chance.randint(2, 3)):
             assert store_all(writer, now_s=timeline).timeline == timeline
             chain.grow(chance.randint(1, 4), after_s=timeline)
@@ -40,7 +42,7 @@ def test_restored_and_rewound_chains_get_timelines_of_their_own(seed):
 def test_a_branch_needs_no_full_backup_of_its_own_and_can_end_before_it_branches():
     old = empty_chain()
     files, _ = backed_up(old, 3, 3, 3)
-    new = old.copy(5, "restored")
+    new = old.rewound(5, "restored")
     new.grow(2, after_s=2)
     store_all(new.writer(files))
     record = Repository(files).record(2)
@@ -87,9 +89,8 @@ def test_two_clusters_that_begin_at_once_get_different_timelines():
 
 def test_a_cluster_keeps_its_timeline_when_its_secret_is_replaced():
     chain = empty_chain()
-    files, writer = backed_up(chain, 2)
-    writer._marks = lambda: ["new", chain.mark]
-    writer.store_next(0)
+    files, _ = backed_up(chain, 2)
+    chain.writer(files, marks=lambda: ["new", chain.mark]).store_next(0)
     chain.mark = "new"
     assert chain.writer(files).store_next(0).timeline == 1
 
@@ -101,8 +102,25 @@ def test_a_rehearsal_beside_the_real_chain_is_not_restored_by_default():
     store_all(rehearsal.writer(files), now_s=10)
     real.grow()
     store_all(writer, now_s=11)
-    with pytest.raises(Rejected, match=r"timeline 1 .* choose one with --timeline"):
+    with pytest.raises(
+        Rejected, match=r"--timeline: timeline 1 reaches block 4, timeline 2 .* block 3"
+    ):
         restore(files, real)
     assert restore(files, real, timeline=1).head.number == 4
     with pytest.raises(InvalidInput, match="no timeline 3"):
         restore(files, real, timeline=3)
+
+
+def test_a_restore_names_each_timeline_that_reaches_further():
+    first = empty_chain()
+    files, _ = backed_up(first, 3, 3)
+    for timeline, head in ((2, 4), (3, 3), (4, 3)):
+        chain = first.copy(head, f"cluster {timeline}")
+        store_all(chain.writer(files, takes_over=timeline - 1), now_s=timeline)
+
+    def named(chosen):
+        warnings = " ".join(warnings_of_further(Repository(files), chosen))
+        return re.findall(r"timeline (\d) reaches block (\d)", warnings)
+
+    assert named(4) == [("1", "6"), ("2", "4")]
+    assert (named(2), named(1)) == ([("1", "6")], [])

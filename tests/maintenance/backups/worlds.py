@@ -1,11 +1,15 @@
 """A repository in memory, a cluster that is a list of blocks, and a restore without a disk."""
 
+import itertools
+
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_succession
 from quarkparsec.errors import Corrupt, PrunedHistory, Unavailable
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.block_import import BlockImport
 from quarkparsec.maintenance.backups.block_writer import BlockWriter
+from quarkparsec.maintenance.backups.housekeeping import INSPECTION_S, Housekeeper, Schedule
 from quarkparsec.maintenance.backups.layout import BlockId, Manifest
+from quarkparsec.maintenance.backups.ownership import NotedBlocks, Owner
 from quarkparsec.maintenance.backups.repository import Repository
 from quarkparsec.maintenance.backups.restore_plan import RestorePlan, RestoreTarget
 from quarkparsec.maintenance.backups.roll_forward import (
@@ -14,6 +18,7 @@ from quarkparsec.maintenance.backups.roll_forward import (
     check_reaches_certified,
 )
 from quarkparsec.maintenance.backups.timelines import KeptBlocks
+from quarkparsec.maintenance.backups.verification import NoKey, Rehearsal, Verification
 from quarkparsec.network.block_range import BlockRange
 from quarkparsec.primitives.progress import untracked
 from quarkparsec.primitives.store import MemoryStore
@@ -26,8 +31,11 @@ from tests.simulation.theft.blocks import RETIRED, forge_of
 class MemoryFiles:
     """Implements `Files`. `before` and `after` are called around each operation, and may raise."""
 
+    can_be_unmounted = True
+
     def __init__(self):
         self.contents = {}
+        self.reads = []
         self.listed = []
         self.before = self.after = lambda: None
 
@@ -36,6 +44,7 @@ class MemoryFiles:
 
     def read(self, path, bytes_max):
         self.before()
+        self.reads.append(path)
         if len(self.contents.get(path, b"")) > bytes_max:
             raise Corrupt(f"{path} is too large")
         return self.contents.get(path)
@@ -84,6 +93,39 @@ def failing(chance, rate):
     return fail
 
 
+class MemoryNote:
+    """Implements `BlockNote`."""
+
+    def __init__(self):
+        self.noted = NotedBlocks()
+
+    def read(self):
+        return self.noted
+
+    def write(self, noted):
+        self.noted = noted
+
+
+class Keys:
+    """Implements `Encryption`. A file begins with a line that names the keys that read it."""
+
+    def __init__(self, *texts):
+        self.texts = texts
+
+    def encrypt(self, plain):
+        # Like age, it never gives the same bytes twice.
+        return f"{next(_NONCES):09} {' '.join(self.texts)}\n".encode() + plain[::-1]
+
+    def decrypt(self, stored):
+        named, _, contents = stored.partition(b"\n")
+        if not set(self.texts) & set(named.decode().split()):
+            raise NoKey("no key decrypts it")
+        return contents[::-1]
+
+
+_NONCES = itertools.count()
+
+
 class ListedChain:
     """Implements `BlockSource`. It has the first `head` blocks of a list, and ends a range after `range_blocks`."""
 
@@ -92,7 +134,7 @@ class ListedChain:
         self.blocks = [SignedBlock(genesis_root_block(genesis), ()), *blocks]
         self.head, self.oldest, self.range_blocks, self.follows = 0, 0, 3, False
         self.keys = {address_of(name): key_of(name) for name in signers}
-        self.certificates, self.exempt = [], ()
+        self.certificates, self.exempt, self.note = [], (), MemoryNote()
 
     def kept(self):
         return KeptBlocks(self.oldest, self.head, self.follows, self.exempt)
@@ -138,8 +180,15 @@ class ListedChain:
         other.head = head
         return other
 
-    def writer(self, files, **options):
-        return BlockWriter(self.genesis, Repository(files), self, lambda: [self.mark], **options)
+    def rewound(self, head, mark):
+        """A `copy` whose operator has given up the later blocks, by a rewind or a restore."""
+        other, later = self.copy(head, mark), self.blocks[head + 1 : self.head + 1]
+        other.note.write(self.note.read().giving_up(BlockId.of(given.root) for given in later))
+        return other
+
+    def writer(self, files, encryption=None, marks=None, **options):
+        owner = Owner(self.genesis, marks or (lambda: [self.mark]), self.note, **options)
+        return BlockWriter(owner, Repository(files), self, encryption)
 
 
 _CHILDREN = {}
@@ -167,10 +216,80 @@ def store_all(writer, now_s=0):
 
 def add_full(files, timeline, chain, made_s=0, recipients=()):
     """Store what stands for a full backup of the chain's head."""
-    root = chain.block(chain.head)
-    manifest = Manifest(BlockId.of(root), root.header.timestamp, made_s, 1, "ab" * 32, recipients)
-    files.write(f"{layout.full_folder(timeline)}/{manifest.file_name}", b"?")
+    manifest = upload_full(files, timeline, chain, made_s, recipients)
     return Repository(files).write_manifest(timeline, manifest)
+
+
+def upload_full(files, timeline, chain, made_s, recipients=(), size_bytes=1):
+    """Store the file of `add_full`, and return its manifest, which isn't stored."""
+    root = chain.block(chain.head)
+    block, time_s = BlockId.of(root), root.header.timestamp
+    manifest = Manifest(block, time_s, made_s, size_bytes, "ab" * 32, tuple(recipients))
+    _HISTORIES[block] = chain.blocks[1 : chain.head + 1]
+    files.write(f"{layout.full_folder(timeline)}/{manifest.file_name}", b"?" * size_bytes)
+    return manifest
+
+
+_HISTORIES = {}
+"""The blocks up to each full backup's."""
+
+
+class SteppedMaker:
+    """Implements `FullBackupMaker`. A full backup takes two polls: one stores its file, and one its manifest."""
+
+    def __init__(self, files, chain, recipients=(), size_bytes=1):
+        self.files, self.chain, self.recipients, self.size_bytes = (
+            files,
+            chain,
+            recipients,
+            size_bytes,
+        )
+        self.now_s, self.started, self.timeline, self.manifest = 0, 0, None, None
+
+    def start(self, timeline):
+        self.started, self.timeline, self.manifest = self.started + 1, timeline, None
+
+    def poll(self):
+        files, timeline = self.files, self.timeline
+        try:
+            if self.manifest is not None:
+                Repository(files).write_manifest(timeline, self.manifest)
+                return ""
+            self.manifest = upload_full(
+                files, timeline, self.chain, self.now_s, self.recipients, self.size_bytes
+            )
+        except Unavailable as error:
+            return str(error)
+        return None
+
+    def cancel(self):
+        self.timeline = None
+
+
+class Running:
+    """The backup of a running cluster: a writer and its housekeeper."""
+
+    def __init__(self, files, chain, keys=None, every_s=10**6, keep=3, full_bytes=1, **options):
+        self.writer = chain.writer(files, keys, **options)
+        self.maker = SteppedMaker(files, chain, keys.texts if keys else (), full_bytes)
+        self.housekeeper = Housekeeper(self.writer, self.maker, Schedule(every_s, keep))
+        self.now_s = 0
+
+    def round(self, now_s=None):
+        """Store blocks and keep house, by default 3 s after the last round. Returns the status, or raises why the
+        writer has failed."""
+        self.now_s = self.maker.now_s = self.now_s + 3 if now_s is None else now_s
+        try:
+            self.writer.store_next(self.now_s)
+        finally:
+            self.housekeeper.step(self.now_s, self.now_s)
+        return self.housekeeper.report()[0]
+
+    def settle(self):
+        """Run rounds for as long as it takes to notice and mend any loss. Returns the status."""
+        for _ in range(INSPECTION_S // 3 + 5):
+            status = self.round()
+        return status
 
 
 def backed_up(chain, *counts):
@@ -198,14 +317,40 @@ def new_import(genesis):
     return databases
 
 
-def restore(files, chain, *, unsigned=False, before_certified=False, **target):
-    """The restored databases, with the restore's `notes`. The full backup is made from `chain`."""
+def restore(files, chain, *, unsigned=False, before_certified=False, keys=None, **target):
+    """The restored databases, with the restore's `notes`."""
     plan = RestorePlan(Repository(files), RestoreTarget(**target))
     allowed = RestoreOverrides(unsigned, before_certified)
     plan.check_is_complete()
     check_reaches_certified(plan, allowed)
-    databases = new_import(chain.genesis)
-    for given in chain.blocks[1 : plan.full.block.number + 1]:
+    return run_plan(plan, chain.genesis, allowed, keys or Keys())
+
+
+def run_plan(plan, genesis, allowed, keys):
+    files, full = plan.repository.files, plan.full
+    if full.recipients and not set(full.recipients) & set(keys.texts):
+        raise NoKey("no key decrypts the full backup")
+    if files.read(plan.full_path, full.size_bytes) != b"?" * full.size_bytes:
+        raise Corrupt(f"{plan.full_path} is damaged")
+    databases = new_import(genesis)
+    for given in _HISTORIES[full.block]:
         databases.add(given._replace(signature=None))
-    databases.notes = RollForward(plan, databases, lambda stored: stored, allowed).run(untracked)
+
+    def fetch(file, bytes_max):
+        return files.read(file.path, bytes_max)
+
+    databases.notes = RollForward(plan, databases, fetch, keys.decrypt, allowed).run(untracked)
     return databases
+
+
+def verify(files, chain, timeline=None, keys=None, meanwhile=lambda: None, **options):
+    """A `Verification` that has run. It calls `meanwhile` before each rehearsal, and instead of sleeping."""
+
+    def rehearse(plan, allowed, *, is_current):
+        meanwhile()
+        databases = run_plan(plan, chain.genesis, allowed, keys or Keys())
+        return Rehearsal(f"block {databases.head.number}", databases.notes)
+
+    verification = Verification(Repository(files), rehearse, lambda _: meanwhile())
+    verification.run(timeline, **options)
+    return verification

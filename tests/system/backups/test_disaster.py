@@ -3,13 +3,16 @@
 import json
 import shutil
 import subprocess
+import threading
+import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
 from cluster.commands.backups.backup import main as backup
-from tests.cluster.backups.s3_server import ACCESS_KEY, BUCKET, SECRET_KEY, s3_server
+from tests.cluster.backups.s3_server import ACCESS_KEY, BUCKET, SECRET_KEY, s3_server, troubled
 from tests.cluster.commands.backups.restoring import run
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 from tests.pausing import paused
 from tests.system.backups.steps import (
     backup_of,
@@ -31,7 +34,7 @@ from tests.system.followers.clusters import (
     wait_for_more,
 )
 from tests.system.processes.operator import Operator
-from tests.system.processes.running_cluster import launch
+from tests.system.processes.running_cluster import RunningCluster, launch
 
 pytestmark = pytest.mark.processes
 
@@ -81,7 +84,7 @@ def test_all_stored_receipts_outlive_the_data_directory(server, tmp_path):
     check_age_decrypts(server, "disaster/chain/", key, tmp_path)
 
 
-def test_a_place_from_cluster_json_gets_plain_files_beside_encrypted_ones_only_on_request(
+def test_a_place_from_cluster_json_never_gets_plain_files_beside_encrypted_ones(
     tmp_path,
 ):
     (place := tmp_path / "place").mkdir()
@@ -96,18 +99,83 @@ def test_a_place_from_cluster_json_gets_plain_files_beside_encrypted_ones_only_o
         path = cluster.data_dir / "cluster.json"
         path.write_text(json.dumps(json.loads(path.read_text()) | {"backup": fields}))
 
-    configure(to=str(place))
+    for without_keys in ({}, {"recipients": []}):
+        configure(to=str(place), **without_keys)
+        with cluster:
+            pay_at(cluster)
+            until_backup(
+                cluster, lambda backup: "are encrypted" in str(backup["trouble"]), "no refusal"
+            )
+            assert "backup.recipients" in succeeds(cluster, "status")
+        assert set(place.rglob("*")) == files
+
+
+def test_neither_a_restart_without_data_nor_an_old_copy_hides_the_backup(tmp_path):
+    (place := tmp_path / "place").mkdir()
+    flags, copy = (
+        (*devnet_with(tmp_path, producer=None), "--backup-to", str(place)),
+        tmp_path / "copy",
+    )
+    with cluster_in(tmp_path, "chain", *flags) as cluster:
+        until_stored(cluster)
+    shutil.copytree(cluster.data_dir, copy)
     with cluster:
-        pay_at(cluster)
-        until_backup(
-            cluster, lambda backup: "are encrypted" in str(backup["trouble"]), "no refusal"
+        pay_at(cluster, 3)
+        last = head_of(cluster)
+    shutil.rmtree(cluster.data_dir)
+    status, said = launch(cluster.data_dir, *flags)
+    assert (status, f"reaches block {last}," in " ".join(said.split())) == (1, True), said
+    assert not cluster.data_dir.exists()
+
+    copy.rename(cluster.data_dir)
+    with cluster:
+        until_backup(cluster, lambda backup: backup["trouble"], "the old copy is content")
+        assert "is behind its backup" in " ".join(succeeds(cluster, "status").split())
+    assert f"up to block {last} " in restored(place, tmp_path / "restored")[1]
+    with RunningCluster(cluster.data_dir, "--backup-take-over", "1") as cluster:
+        assert until_stored(cluster)["timeline"] == 2
+    assert f"timeline 1 reaches block {last}," in restored(place, tmp_path / "taken over")[1]
+
+
+def test_a_stop_waits_for_a_slow_bucket_and_names_the_blocks_that_a_full_one_lacks(
+    server, tmp_path
+):
+    is_open, refusal = threading.Event(), []
+
+    def rule(request):
+        is_open.wait(PATIENCE_S)
+        return request.command == "PUT" and tuple(refusal)
+
+    def console():
+        return " ".join((cluster.data_dir.parent / "launcher.log").read_text().split())
+
+    def open_after_the_usual_limit():
+        wait_for(
+            lambda: console().count("Waiting for the continuous backup") >= 3, "the stop is silent"
         )
-        assert "backup.recipients" in succeeds(cluster, "status")
-    assert set(place.rglob("*")) == files
-    configure(to=str(place), recipients=[])
-    with cluster:
-        stored = until_stored(cluster)
-    assert (stored["timeline"], stored["encrypted"]) == (2, False)
+        is_open.set()
+
+    is_open.set()
+    with (
+        troubled(server, lambda request: rule(request) or None) as proxy,
+        ThreadPoolExecutor() as threads,
+    ):
+        place = proxy.url("stops")
+        with cluster_in(
+            tmp_path, "chain", *devnet_with(tmp_path), "--backup-to", place
+        ) as cluster:
+            until_stored(cluster)
+            is_open.clear()
+            pay_at(cluster)
+            stored, opening = head_of(cluster), threads.submit(open_after_the_usual_limit)
+        opening.result()
+        assert "Warning: the continuous backup" not in console()
+        with cluster:
+            assert until_stored(cluster)["block"] == stored
+            refusal[:] = 403, "QuotaExceeded"
+            pay_at(cluster, 2)
+            lost = head_of(cluster)
+        assert f"lacks the blocks {stored + 1} to {lost} (s3://backups/stops is full" in console()
 
 
 def check_age_decrypts(server, prefix, key, folder):
@@ -138,6 +206,10 @@ def test_a_server_that_hangs_stops_no_block_and_shows_as_lag(server, tmp_path):
         until_stored(cluster)
         # The last block is old by now, but an idle chain has no lag.
         wait_for(lambda: metric_of(cluster, "backup_lag_seconds") == 0, "the lag stays")
+        now_s = int(time.time())
+        wait_for(
+            lambda: metric_of(cluster, "backup_timestamp_seconds") >= now_s, "the backup ages"
+        )
         assert "0 s behind, timeline 1; full backup of block" in succeeds(cluster, "status")
         head = head_of(cluster)
     assert f"up to block {head} " in run(backup, "--verify", place)

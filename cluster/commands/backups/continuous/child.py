@@ -48,5 +48,9 @@ def _close_inherited_files() -> None:
 
 def format_error(error: Exception) -> str:
     """Format the expected `error` as one line of limited length."""
-    text = explain(error, None) if isinstance(error, OSError) else str(error)
+    return one_line(explain(error, None) if isinstance(error, OSError) else str(error))
+
+
+def one_line(text: str) -> str:
+    """Return `text` as one line of limited length."""
     return " ".join(text.split())[:REASON_LETTERS_MAX]

@@ -1,7 +1,7 @@
 """One full backup for a repository, in a process of its own: `python -m … CONFIG SETTINGS MASTER TIMELINE`.
 
-It is verified before it is encrypted, and is valid once the stored file was read back with the same checksum. Only
-then are older files deleted. After a failure, the process prints the reason, and exits with status 1.
+It is verified before it is encrypted, and is valid once the stored file was read back with the same checksum. After
+a failure, the process prints the reason, and exits with status 1. The writer deletes what that leaves in the place.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from tempfile import TemporaryFile
 from typing import BinaryIO, Final
 
 from cluster.backups.encryption import Recipients
+from cluster.backups.patience import PatientPlace
 from cluster.backups.place import Place, open_place
 from cluster.backups.writer_link import delete_draft, draft_folder
 from cluster.bus.identity import Identity
@@ -31,36 +32,37 @@ from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.layout import BlockId, Manifest
 from quarkparsec.maintenance.backups.repository import Repository
-from quarkparsec.maintenance.backups.retention import expire
 
 NICENESS: Final = 5
 """This process's nice value: a third of the CPU share of a chain process. With less, it could starve."""
 
+READ_BACK_OUTAGE_S: Final = 30
+"""How long reading back may stand still. Waiting is cheaper than another full backup, but hides the trouble."""
+
 
 def make_full_backup(identity: Identity, settings: Backup, master: str, timeline: int) -> None:
-    """Add a full backup to `timeline`, and then delete what has expired. Raises QuarkparsecError, OSError."""
+    """Add a full backup to `timeline`. Raises QuarkparsecError, OSError."""
     place, folder = open_place(settings.to, identity.folder), draft_folder(identity.folder, master)
-    repository, draft = Repository(place), folder / "draft"
+    draft = folder / "draft"
     delete_draft(identity.folder, master)
     try:
         make_folder(folder, private=True)
         # The notes for a terminal would look like errors in a log.
         with redirect_stderr(io.StringIO()):
             header = write_verified_backup(identity, draft)
-        manifest = _upload(place, timeline, draft, header, settings.public_keys)
+        store_full_backup(place, timeline, draft, header, settings.public_keys)
     finally:
         delete_draft(identity.folder, master)
-    repository.write_manifest(timeline, manifest)
-    expire(repository, timeline, settings.keep)
 
 
-def _upload(
+def store_full_backup(
     place: Place, timeline: int, draft: Path, header: Header, recipients: tuple[str, ...]
-) -> Manifest:
-    """Encrypt `draft` for the `recipients`, if any, upload it, and verify it by downloading it.
+) -> None:
+    """Encrypt `draft` for the `recipients`, if any, upload it, verify it by downloading it, and write its manifest.
 
-    Returns its manifest.
+    Raises QuarkparsecError, OSError.
     """
+    repository = Repository(place)
     with ExitStack() as files:
         stored: BinaryIO = files.enter_context(draft.open("rb"))
         if recipients:
@@ -74,15 +76,17 @@ def _upload(
             block, header.timestamp, int(time.time()), stored.tell(), checksum, recipients
         )
         stored.seek(0)
+        if not recipients:  # making the draft may have taken hours
+            repository.check_is_unencrypted()
         folder = layout.full_folder(timeline)
         place.upload(f"{folder}/{manifest.file_name}", stored)
-    returned = hashlib.sha256()
-    for piece in place.download(f"{folder}/{manifest.file_name}"):
+    returned, patient = hashlib.sha256(), PatientPlace(place, lambda _: None, READ_BACK_OUTAGE_S)
+    for piece in patient.download(f"{folder}/{manifest.file_name}"):
         returned.update(piece)
     if returned.hexdigest() != checksum:
         place.delete(folder, [manifest.file_name])
         raise Unavailable(f"{place} returned different data than was uploaded")
-    return manifest
+    repository.write_manifest(timeline, manifest)
 
 
 def main(config: str, settings: str, master: str, timeline: str) -> None:

@@ -65,7 +65,7 @@ key_and_timeline_options: Final = together(
         type=click.IntRange(1),
         metavar="N",
         help="The timeline to read.",
-        show_default="the latest",
+        show_default="the latest; to verify, all",
     ),
 )
 

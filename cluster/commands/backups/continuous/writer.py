@@ -1,7 +1,7 @@
 """The process that writes a continuous backup: `python -m … CONFIG SETTINGS MASTER HAS_BEGUN`.
 
-The leading master starts it. In each round, it stores the new blocks, starts a full backup if one is due, and reports
-(cluster/backups/writer_link.py).
+The leading master starts it. In each round, it stores the new blocks, and reports (cluster/backups/writer_link.py).
+A second thread does the housekeeping, and starts the full backups.
 """
 
 from __future__ import annotations
@@ -10,6 +10,7 @@ import asyncio
 import select
 import subprocess
 import sys
+import threading
 import time
 from collections.abc import Sequence
 from contextlib import closing, suppress
@@ -20,22 +21,23 @@ import msgspec
 from msgspec.structs import replace
 
 from cluster.access.former_secrets import cluster_mark, former_marks
+from cluster.backups.block_note import BlockNoteFile
 from cluster.backups.encryption import Recipients
 from cluster.backups.place import open_place
 from cluster.backups.writer_link import ROUND_MS, WriterReport, child_environment, command_of
 from cluster.bus.identity import Identity
 from cluster.commands.backups.bus_client import BusClient
-from cluster.commands.backups.continuous.child import child_process, format_error
+from cluster.commands.backups.continuous.child import child_process, format_error, one_line
 from cluster.configuration.cluster_file import Backup, load_secrets
 from cluster.runtime import exit_status
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Unavailable
-from quarkparsec.maintenance.backups.block_writer import BlockWriter, StoredEnd
-from quarkparsec.maintenance.backups.layout import Manifest
+from quarkparsec.maintenance.backups.block_writer import BlockWriter
+from quarkparsec.maintenance.backups.housekeeping import QUIET_FAILURES, Housekeeper, Schedule
+from quarkparsec.maintenance.backups.ownership import BehindBackup, Owner
 from quarkparsec.maintenance.backups.repository import Repository
-from quarkparsec.maintenance.backups.retention import FullBackupRetries, is_full_due, reaches_head
 from quarkparsec.maintenance.backups.settings import parse_period_s
 from quarkparsec.maintenance.backups.timelines import KeptBlocks
 from quarkparsec.network.block_range import BlockRange
@@ -53,11 +55,8 @@ from quarkparsec.wire.root_queries import ChainEnds, ReadChainEnds, ReadRootBloc
 RETRY_MS: Final = 1_000
 """The pause after a failed round."""
 
-QUIET_FAILURES: Final = 2
-"""How many consecutive failed rounds aren't reported. Starts, moves and splits cause brief failures."""
-
-LISTING_S: Final = 30
-"""How often the full backups are listed. A lifecycle rule or a clean-up job may have deleted them."""
+HOUSEKEEPING_MS: Final = 250
+"""How often the housekeeper looks for something to do."""
 
 DRAFT_DELETION_S: Final = 5
 """How long a terminated full backup may take to delete its draft, before it is killed."""
@@ -123,73 +122,43 @@ class _RangeReader:
         return results
 
 
-class FullBackups:
-    """The full backups of the timeline that is being written. At most one is being made."""
+class FullBackupProcess:
+    """Implements `FullBackupMaker` with a process for each full backup."""
 
-    def __init__(self, repository: Repository, settings: Backup, command: list[str]) -> None:
-        """Create the scheduler.
-
-        `command`, followed by a timeline's number, starts the process for one full backup.
-        """
-        self._repository: Final = repository
-        self._settings: Final = settings
+    def __init__(self, command: list[str]) -> None:
+        """`command`, followed by a timeline's number, starts that process."""
         self._command: Final = command
-        self._retries: Final = FullBackupRetries()
-        self._opening = 0
-        """The `StoredEnd.opening` for which the manifests were read; 0 if they must be read again."""
         self._process: subprocess.Popen[bytes] | None = None
-        self.manifests: list[Manifest] = []
-        self._listed_s = 0.0
-        self.needed_from: int | None = None
-        """The first block that the full backup in progress may need; None if none is in progress."""
-        self.fault = ""
-        """Why the last full backup failed; empty if it didn't."""
+        self._failure = ""
+        """Why the last process couldn't be started."""
 
-    def poll(self, end: StoredEnd, *, may_start: bool) -> None:
-        """Collect the result of a finished full backup, and start a new one if it is due and `may_start`.
-
-        Raises QuarkparsecError, OSError.
-        """
-        is_other_timeline = end.opening != self._opening
-        if self._process is not None and (is_other_timeline or self._process.poll() is not None):
-            self._collect_result(self._process)
-        if end.opening != self._opening or time.monotonic() >= self._listed_s + LISTING_S:
-            self.manifests = self._repository.full_backups(end.timeline)
-            self._opening, self._listed_s = end.opening, time.monotonic()
-        settings, every_s = self._settings, parse_period_s(self._settings.every)
-        if (
-            may_start
-            and self._process is None
-            and self._retries.allows(time.monotonic())
-            and is_full_due(
-                self.manifests, end.head, settings.public_keys, every_s, int(time.time())
-            )
-        ):
+    def start(self, timeline: int) -> None:
+        try:
             self._process = subprocess.Popen(
-                [*self._command, str(end.timeline)],
+                [*self._command, str(timeline)],
                 stdin=subprocess.DEVNULL,
                 stdout=subprocess.PIPE,
                 env=child_environment(),
             )
-            self.needed_from = end.head.last.number
+        except OSError as error:
+            self._process, self._failure = (
+                None,
+                f"its process can't be started: {format_error(error)}",
+            )
 
-    def close(self) -> None:
-        """Terminate the full backup in progress, if there is one."""
-        if self._process is not None:
-            self._process.terminate()
+    def poll(self) -> str | None:
+        process = self._process
+        if process is None or process.poll() is None:
+            return None if process else self._failure
+        output, status = process.communicate()[0].decode(errors="replace"), process.returncode
+        return (output or f"the process has exited with status {status}") if status else ""
+
+    def cancel(self) -> None:
+        if (process := self._process) is not None:
+            process.terminate()
             with suppress(subprocess.TimeoutExpired):
-                self._process.wait(DRAFT_DELETION_S)
-            self._process.kill()
-
-    def _collect_result(self, process: subprocess.Popen[bytes]) -> None:
-        """Stop `process` if it still runs, record its outcome, and mark the manifests to be read again."""
-        if process.poll() is None:
-            self.close()
-        output = process.communicate()[0].decode(errors="replace")
-        self._process, self.needed_from, self._opening, self.fault = None, None, 0, ""
-        if process.returncode:
-            self.fault = f"its full backup: {output or f'the process has exited with status {process.returncode}'}"
-        self._retries.note(time.monotonic(), has_failed=bool(process.returncode))
+                process.wait(DRAFT_DELETION_S)
+            process.kill()
 
 
 def run_writer(
@@ -197,61 +166,71 @@ def run_writer(
 ) -> None:
     """Store new blocks in rounds until standard input is closed, then catch up once more. Raises InvalidInput."""
     repository = Repository(open_place(settings.to, identity.folder))
-    encrypt = Recipients(settings.recipients).encrypt if settings.recipients else None
-    with (
-        closing(BusClient(identity)) as client,
-        closing(FullBackups(repository, settings, full_command)) as full_backups,
-    ):
+    encryption = Recipients(settings.public_keys) if settings.public_keys else None
+    marks, note = partial(_cluster_marks, identity), BlockNoteFile(identity.folder)
+    owner = Owner(identity.genesis, marks, note, has_begun, settings.take_over or 0)
+    maker, stopping = FullBackupProcess(full_command), threading.Event()
+    with closing(BusClient(identity)) as client:
         chain = ChainReader(identity.genesis, client, master)
-        writer = BlockWriter(
-            identity.genesis,
-            repository,
-            chain,
-            partial(_cluster_marks, identity),
-            encrypt,
-            has_begun=has_begun,
-            is_plain_on_purpose=settings.is_plain_on_purpose,
+        writer = BlockWriter(owner, repository, chain, encryption)
+        schedule = Schedule(parse_period_s(settings.every), settings.keep)
+        housekeeper = Housekeeper(writer, maker, schedule)
+        # A daemon, because a place that hangs must not keep this process from ending.
+        thread = threading.Thread(
+            target=_keep_house, args=(housekeeper, stopping), name="housekeeping", daemon=True
         )
-        failures, is_last = 0, False
-        while True:
-            next_s = time.monotonic() + ROUND_MS / 1000
-            try:
-                end = writer.store_next(int(time.time()))
-                full_backups.poll(end, may_start=not is_last)
-            except (QuarkparsecError, OSError) as error:
-                failures, is_behind = failures + 1, False
-                next_s = time.monotonic() + RETRY_MS / 1000
-                report = WriterReport(BackupStatus(fault=format_error(error)))
-            else:
-                report, failures, is_behind = _report_of(end, full_backups), 0, end.is_behind
-            if not 0 < failures <= QUIET_FAILURES:
-                _send_report(report)
-            if is_last and not is_behind:
-                return
-            pause_s = 0 if is_behind else max(0, next_s - time.monotonic())
-            is_last = bool(select.select([sys.stdin], [], [], pause_s)[0])
+        thread.start()
+        try:
+            _store_in_rounds(writer, housekeeper, thread)
+        finally:
+            stopping.set()
+            maker.cancel()
+
+
+def _keep_house(housekeeper: Housekeeper, stopping: threading.Event) -> None:
+    """Run `housekeeper` until `stopping` is set.
+
+    The thread then lives on, because Linux would kill a full backup with it, before that has deleted its draft.
+    """
+    while not stopping.wait(HOUSEKEEPING_MS / 1000):
+        housekeeper.step(int(time.time()), time.monotonic())
+    threading.Event().wait()
+
+
+def _store_in_rounds(
+    writer: BlockWriter, housekeeper: Housekeeper, thread: threading.Thread
+) -> None:
+    """Run and report rounds. Once standard input is closed, go on only until all is stored, or a failure lasts.
+
+    Raises Unavailable if the housekeeper's `thread` has failed.
+    """
+    failures, is_last = 0, False
+    while thread.is_alive():
+        began_s = time.monotonic()
+        try:
+            end = writer.store_next(int(time.time()))
+        except (QuarkparsecError, OSError) as error:
+            failures += 1
+            # No start, move or split explains being behind, so that is reported at once.
+            is_done = failures > QUIET_FAILURES or isinstance(error, BehindBackup)
+            pause_s = (ROUND_MS if isinstance(error, BehindBackup) else RETRY_MS) / 1000
+            if is_done:
+                _send_report(WriterReport(BackupStatus(fault=format_error(error))))
+        else:
+            failures, is_done = 0, not (end.is_behind or end.awaits_signature)
+            pause_s = 0 if end.is_behind else began_s + ROUND_MS / 1000 - time.monotonic()
+            status, needed_from = housekeeper.report()
+            _send_report(WriterReport(replace(status, fault=one_line(status.fault)), needed_from))
+        if is_last and is_done:
+            return
+        is_last = bool(select.select([sys.stdin], [], [], max(0, pause_s))[0])
+    raise Unavailable("its housekeeping has failed; the master's log has the reason")
 
 
 def _cluster_marks(identity: Identity) -> list[str]:
     """Return the marks of the cluster's current and former secrets, by which it recognizes its own timelines."""
     held = load_secrets(identity.folder / identity.config.secret)
     return [*map(cluster_mark, held), *former_marks(identity.folder)]
-
-
-def _report_of(end: StoredEnd, full_backups: FullBackups) -> WriterReport:
-    """Build the report for the master: the backup's status, and the first block that must not be pruned."""
-    last, full = end.head.last.number, next(reversed(full_backups.manifests), None)
-    status = BackupStatus(
-        end.timeline,
-        last,
-        full_block=full.block.number if full else None,
-        full_made_s=full.made_s if full else 0,
-        gap_end=0 if reaches_head(full_backups.manifests, end.head) else end.head.gap_end,
-        fault=full_backups.fault,
-    )
-    return WriterReport(
-        status, last + 1 if full_backups.needed_from is None else full_backups.needed_from
-    )
 
 
 def _send_report(report: WriterReport) -> None:

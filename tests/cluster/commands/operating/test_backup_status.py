@@ -2,7 +2,11 @@
 
 import pytest
 
-from cluster.commands.operating.backup_status import backup_rows, backup_warnings
+from cluster.commands.operating.backup_status import (
+    backup_rows,
+    backup_warnings,
+    restores_the_head,
+)
 from quarkparsec.jsonrpc.answers.cluster import Backup
 
 WELL = {
@@ -51,3 +55,11 @@ def test_lag_failures_and_gaps_are_warned_of(changes, warning):
 @pytest.mark.parametrize("backup", [None, Backup.read(WELL)])
 def test_nothing_else_is_warned_of(backup):
     assert list(backup_warnings(backup)) == []
+
+
+@pytest.mark.parametrize(
+    "flaw",
+    [{}, {"lagSeconds": "0xb"}, {"trouble": "full"}, {"gapEnd": "0x7"}, {"fullBlock": None}],
+)
+def test_only_a_whole_and_current_backup_excuses_an_old_full_one(flaw):
+    assert restores_the_head(Backup.read(WELL | flaw)) == (not flaw)

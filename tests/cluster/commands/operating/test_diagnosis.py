@@ -383,3 +383,11 @@ def test_the_wait_of_a_producing_member_is_explained_if_no_member_signs(signing)
     (problem,) = diagnose(cluster() | {"network": network}, NOW_S)
     assert "finality has stalled at block 3" in problem
     assert ("signs only after another one has" in problem) == (not signing)
+
+
+@pytest.mark.parametrize(("gap_end", "is_old"), [(None, False), ("0x9", True)])
+def test_a_weekly_full_backup_is_not_old_while_the_blocks_since_are_stored(gap_end, is_old):
+    backup = {"timeline": "0x1", "block": "0x9", "lagSeconds": "0x0", "fullBlock": "0x1"}
+    backup |= {"gapEnd": gap_end, "encrypted": False, "trouble": None}
+    view = cluster() | {"lastBackup": hex(NOW_S - 3 * 86_400), "backup": backup}
+    assert ("backup is 3 d old" in str(warnings(view, NOW_S))) == is_old

@@ -88,28 +88,68 @@ def test_a_place_that_has_been_set_may_be_away(tmp_path):
         check_can_back_up(config, genesis, tmp_path / "data", before=WITHOUT)
 
 
-@pytest.mark.parametrize("recipients", [(), ("age1key",)])
-def test_an_encrypted_place_gets_plain_files_only_on_request(recipients, tmp_path):
-    files, _ = backed_up(chain := empty_chain(), 1)
-    add_full(files, 1, chain, recipients=recipients)
-    fork = chain.copy(0, "second")
-    add_full(files, fork.writer(files, is_plain_on_purpose=True).store_next(0).timeline, fork)
+def in_folder(files, folder):
+    """A configuration whose backup is in `folder`, which gets `files`."""
     for path, contents in files.contents.items():
-        (file := tmp_path / "place" / path).parent.mkdir(parents=True, exist_ok=True)
+        (file := folder / path).parent.mkdir(parents=True, exist_ok=True)
         file.write_bytes(contents)
-    config = replace(WITHOUT, backup=Backup(str(tmp_path / "place")))
-    start = partial(check_can_back_up, config, chain.genesis, tmp_path / "data")
-    start(before=config)
-    plain = with_backup(config, {"recipients": ()})
-    check_can_back_up(plain, chain.genesis, tmp_path / "data", before=WITHOUT)
-    with pytest.raises(InvalidInput, match="are encrypted") if recipients else nullcontext():
-        start(before=WITHOUT)
+    return replace(WITHOUT, backup=Backup(str(folder)))
 
 
-def test_keys_move_to_another_place_but_the_request_for_plain_files_does_not():
+@pytest.mark.parametrize("recipients", [(), ("age1key",)])
+def test_an_encrypted_place_is_refused_without_keys(recipients, tmp_path):
+    files, _ = backed_up(chain := empty_chain(), 1)
+    fork = chain.copy(1, "second")
+    add_full(files, fork.writer(files).store_next(0).timeline, fork)
+    add_full(files, 1, chain, recipients=recipients)
+    config = in_folder(files, tmp_path / "place")
+    encrypted = with_backup(config, {"recipients": ("age1key",)})
+    check_can_back_up(config, chain.genesis, tmp_path / "data", before=config)
+    for plain, before in (
+        (config, WITHOUT),
+        (with_backup(config, {"recipients": ()}), WITHOUT),
+        (with_backup(encrypted, {"recipients": ("none",)}), encrypted),
+    ):
+        with pytest.raises(InvalidInput, match="are encrypted") if recipients else nullcontext():
+            check_can_back_up(plain, chain.genesis, tmp_path / "data", before=before)
+
+
+def test_an_empty_variable_does_not_end_the_encryption(capsys):
     plain = with_backup(WITHOUT, {"to": "/first", "recipients": ()})
-    assert with_backup(plain, {"to": "/first", "keep": 2}).backup.is_plain_on_purpose
-    assert with_backup(plain, {"to": "/second", "recipients": ()}).backup.is_plain_on_purpose
-    assert not with_backup(plain, {"to": "/second"}).backup.is_plain_on_purpose
+    assert "isn't encrypted" in capsys.readouterr().err
     encrypted = with_backup(plain, {"recipients": ("age1key",)})
-    assert with_backup(encrypted, {"to": "/second"}).backup.recipients == ("age1key",)
+    for place in ({}, {"to": "/second"}):
+        with pytest.raises(InvalidInput, match="is empty, but the backup is encrypted"):
+            with_backup(encrypted, {"recipients": (), **place})
+    assert not with_backup(encrypted, {"recipients": ("none",)}).backup.public_keys
+
+
+def test_keys_move_to_another_place_but_a_take_over_does_not():
+    first = with_backup(WITHOUT, {"to": "/first", "recipients": ("age1key",), "take_over": 2})
+    assert with_backup(first, {"to": "/first"}) == first
+    assert with_backup(first, {"to": "/second"}).backup == Backup("/second", ("age1key",))
+    assert with_backup(first, {"to": "/second", "take_over": 1}).backup.take_over == 1
+
+
+def test_a_field_of_cluster_json_may_have_several_keys():
+    keys = f"ssh-ed25519 AAAA{'a' * 64} alice", f"age1{'b' * 58}"
+    assert Backup("/mnt", ("\n".join(keys),)).public_keys == keys
+
+
+@pytest.mark.parametrize("is_remembered", [False, True])
+def test_a_new_chain_is_refused_in_a_place_with_blocks_unless_it_follows_or_takes_over(
+    is_remembered, tmp_path
+):
+    files, _ = backed_up(chain := empty_chain(), 2)
+    config = in_folder(files, tmp_path / "place")
+    start = partial(
+        check_can_back_up,
+        genesis=chain.genesis,
+        data_dir=tmp_path / "data",
+        before=config if is_remembered else WITHOUT,
+        is_new=True,
+    )
+    with pytest.raises(Rejected, match=r"behind its backup.* block 2,.*quarkparsec restore"):
+        start(config)
+    start(with_backup(config, {"take_over": 1}))
+    start(replace(config, follow=("http://127.0.0.1:1",)))

@@ -5,9 +5,13 @@ from datetime import UTC, datetime, timedelta, timezone
 
 import pyrage
 import pytest
+from msgspec.structs import replace
 
+from cluster.backups.folder import Folder
+from cluster.backups.place import open_place
 from cluster.commands.backups.backup import main as backup
 from cluster.commands.backups.restore import main as restore
+from quarkparsec.maintenance.backups.repository import Repository
 from tests.cluster.commands.backups.continuous.sample import unpack_sample
 from tests.cluster.commands.backups.restoring import run
 from tests.system.backups.steps import refused, restored
@@ -102,3 +106,54 @@ def test_the_contents_of_a_key_file_on_the_command_line_are_not_repeated(answers
     )
     assert "give --identity its file" in said
     assert "AGE-SECRET" not in said
+
+
+def add_later_full_backup(tmp_path):
+    """Add a damaged full backup of the last block to the stored repository, and return its path."""
+    repository = Repository(open_place("repository"))
+    (first,) = repository.full_backups(1)
+    later = replace(first, block=repository.head(1).last, made_s=first.made_s + 1)
+    path = tmp_path / "repository/timelines/1/full" / later.file_name
+    path.write_bytes(bytes(later.size_bytes))
+    repository.write_manifest(1, later)
+    return path
+
+
+def test_a_restore_passes_over_a_damaged_full_backup_and_verify_names_it(answers, tmp_path):
+    path = add_later_full_backup(tmp_path)
+    said = " ".join(run(restore, "repository", *KEY).split())
+    assert f"{path.name} is damaged" in said
+    assert answers["last"]["hash"] in said
+    said = " ".join(run(backup, "--verify", "repository", *KEY, status=1).split())
+    assert f"{path.name} is damaged" in said
+    assert (
+        f"to {int(answers['last']['number'], 16)}" in said.partition("restores each block from")[2]
+    )
+    assert "is a verified backup" not in said
+
+
+def test_bytes_that_change_once_on_their_way_are_fetched_again(answers, monkeypatch):
+    read, download, seen = Folder.read, Folder.download, set()
+
+    def changed_once(path, contents):
+        is_first = path not in seen
+        seen.add(path)
+        return contents and contents[:-1] + bytes([contents[-1] ^ is_first])
+
+    monkeypatch.setattr(Folder, "read", lambda *given: changed_once(given[1], read(*given)))
+    monkeypatch.setattr(
+        Folder,
+        "download",
+        lambda *given: iter([changed_once(given[1], b"".join(download(*given)))]),
+    )
+    assert answers["last"]["hash"] in run(restore, "repository", *KEY)
+
+
+def test_nothing_plain_is_put_into_the_folder_of_an_encrypted_backup(answers, tmp_path):
+    said = run(restore, "repository", *KEY, "--data-dir", "repository/restored", status=2)
+    assert "a continuous backup that is encrypted" in " ".join(said.split())
+    run(restore, "repository", *KEY)
+    before = set(tmp_path.glob("repository/**/*"))
+    for path in ("repository", "repository/timelines/chain.qpbackup"):
+        assert "that is encrypted" in " ".join(run(backup, path, status=2).split())
+    assert set(tmp_path.glob("repository/**/*")) == before
