@@ -19,6 +19,7 @@ from typing import Any, BinaryIO, Final
 from cluster.backups.extra import load_library
 from cluster.limits import COPIED_ROWS_BYTES
 from quarkparsec.errors import Corrupt, QuarkparsecError, Rejected, Unavailable
+from quarkparsec.maintenance.backups.repository import PlaceFull
 from quarkparsec.maintenance.backups.settings import BucketUrl
 
 CONNECT_TIMEOUT_S: Final = 5
@@ -119,6 +120,7 @@ class Bucket:
                 self._client.delete_object(**self._object(path))
 
     def upload(self, path: str, file: BinaryIO) -> None:
+        self._abort_uploads(path.rpartition("/")[0])
         transfer = load_library("boto3.s3.transfer", _PURPOSE)
         config = transfer.TransferConfig(max_concurrency=UPLOAD_THREADS)
         config.max_in_memory_upload_chunks = UPLOAD_THREADS
@@ -136,6 +138,21 @@ class Bucket:
                 for piece in body.iter_chunks(COPIED_ROWS_BYTES):
                     yield piece[unwanted:]
                     unwanted = max(0, unwanted - len(piece))
+
+    def _abort_uploads(self, folder: str) -> None:
+        """Delete the parts that killed uploads have left in `folder`, if the credentials allow that.
+
+        No listing of files shows them, but they take room.
+        """
+        with suppress(QuarkparsecError), self._translating_errors(folder):
+            client, bucket = self._client, self._url.bucket
+            found = client.list_multipart_uploads(
+                Bucket=bucket, Prefix=f"{self._url.prefix}{folder}/"
+            )
+            for upload in found.get("Uploads", ()):
+                client.abort_multipart_upload(
+                    Bucket=bucket, Key=upload["Key"], UploadId=upload["UploadId"]
+                )
 
     @property
     def _client(self) -> Any:
@@ -214,7 +231,7 @@ class Bucket:
                 f"{self} answers {summary}, so this machine's clock is too far from the server's; set the clock"
             )
         if status == HTTPStatus.INSUFFICIENT_STORAGE or _FULL.search(code):
-            return Unavailable(
+            return PlaceFull(
                 f"{self} is full ({summary}); give it more room, delete old timelines, or lower --backup-keep"
             )
         if status in _REFUSED and code not in _RETRYABLE:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -16,6 +17,7 @@ from cluster.limits import COPIED_ROWS_BYTES
 from cluster.runtime.exit_status import explain
 from quarkparsec.errors import Corrupt, Rejected, Unavailable
 from quarkparsec.maintenance.backups.layout import TIMELINES_FOLDER
+from quarkparsec.maintenance.backups.repository import PlaceFull
 
 
 class Folder:
@@ -121,4 +123,5 @@ class Folder:
                 raise Rejected(f"there is no folder {self._root}; create it, or mount its disk")
             yield
         except OSError as error:
-            raise Unavailable(explain(error, self._root)) from error
+            kind = PlaceFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else Unavailable
+            raise kind(explain(error, self._root)) from error

@@ -15,7 +15,7 @@ from random import Random
 
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.maintenance.backups.ownership import BehindBackup
-from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.repository import PlaceFull, Repository
 from quarkparsec.maintenance.backups.retention import unverified_files
 from quarkparsec.maintenance.backups.timelines import current_ends
 from tests.maintenance.backups.worlds import (
@@ -54,7 +54,7 @@ class TroubledFiles(MemoryFiles):
 
     def write(self, path, contents):
         if self.quota is not None and self.used() + len(contents) > self.quota:
-            raise Unavailable("the place is full")
+            raise PlaceFull("the place is full")
         if path.endswith((".qpblocks", ".qpbackup")):
             is_encrypted = any(other.endswith(".age") for other in self.contents)
             require(not is_encrypted, "a plain file is written into an encrypted place")

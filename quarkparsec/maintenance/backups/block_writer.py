@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.chain.signed import BlockSignature, rules_after
-from quarkparsec.errors import PrunedHistory, Unavailable
+from quarkparsec.errors import PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.limits import RANGE_BLOCKS_MAX
 from quarkparsec.maintenance.backups.block_file import (
     FILE_BLOCKS,
@@ -99,7 +99,7 @@ class _NewFile(NamedTuple):
 class BlockWriter:
     """Writes the blocks of one cluster to a repository. All methods raise QuarkparsecError, OSError.
 
-    One thread calls `store_next`. Another may read `progress` and `is_failing`, and call the other methods.
+    One thread calls `store_next`. Another may read `progress` and `failure`, and call the other methods.
     """
 
     def __init__(
@@ -116,8 +116,8 @@ class BlockWriter:
         self.opener: Final = TimelineOpener(owner, repository, chain, is_plain=not encryption)
         self.progress: OpenTimeline | None = None
         """The timeline with its last known head.json; None until one has been opened."""
-        self.is_failing = False
-        """Whether the last `store_next` has failed."""
+        self.failure: QuarkparsecError | OSError | None = None
+        """Why the last `store_next` has failed, if it has."""
         self._owner: Final = owner
         self._encryption: Final = encryption
         self._unrecorded: tuple[int, _NewFile] | None = None
@@ -134,14 +134,13 @@ class BlockWriter:
 
         If blocks were pruned before they could be stored, the backup skips to the chain's latest block.
         """
-        has_failed = True
         try:
-            end, has_failed = self._store_next(now_s), False
-            return end
-        finally:
-            self.is_failing = has_failed
-            if has_failed:
-                self.opener.note_own()
+            end, self.failure = self._store_next(now_s), None
+        except (QuarkparsecError, OSError) as error:
+            self.failure = error
+            self.opener.note_own()
+            raise
+        return end
 
     def store_again(self, timeline: int, after: int, last: int) -> None:
         """Store the blocks from `after` + 1 to `last` in `timeline`, which has lost their files.

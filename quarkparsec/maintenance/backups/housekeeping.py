@@ -11,11 +11,12 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final, NamedTuple, Protocol
 
-from quarkparsec.errors import PrunedHistory, QuarkparsecError
+from quarkparsec.errors import PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.block_writer import BlockWriter
 from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, Manifest
 from quarkparsec.maintenance.backups.ownership import OpenTimeline
+from quarkparsec.maintenance.backups.repository import PlaceFull
 from quarkparsec.maintenance.backups.retention import (
     FullBackupRetries,
     expire,
@@ -42,8 +43,8 @@ class FullBackupMaker(Protocol):
     def start(self, timeline: int) -> None:
         """Begin a full backup for `timeline`."""
 
-    def poll(self) -> str | None:
-        """Return None while the full backup runs. Then return why it has failed, or "" if it is stored."""
+    def is_stored(self) -> bool:
+        """Return whether the full backup is stored by now. Raises Unavailable if it has failed."""
 
     def cancel(self) -> None:
         """End the full backup in progress."""
@@ -78,7 +79,9 @@ class Housekeeper:
         self._findings = _Findings(0, None)
         self._making_from: int | None = None
         """The first block that the full backup in progress may need; None if none is in progress."""
-        self._full_fault = ""
+        self._full_failure: Unavailable | None = None
+        self._keep = schedule.keep
+        """How many full backups stay at present: one fewer while a full place waits for the next."""
         self._inspection_fault = ""
         self._failures = 0
         """How many inspections in a row have failed."""
@@ -100,14 +103,14 @@ class Housekeeper:
         if findings.opening != opened.opening:
             findings = _Findings(opened.opening, opened.full)
         full, last = findings.full, opened.head.last.number
-        gap_end = max(opened.head.gap_end, findings.lost_end)
+        gap_end, failure = max(opened.head.gap_end, findings.lost_end), self._full_failure
         status = BackupStatus(
             opened.number,
             last,
             full_block=full.block.number if full else None,
             full_made_s=full.made_s if full else 0,
             gap_end=0 if full and full.block.number >= gap_end else gap_end,
-            fault=self._full_fault or self._inspection_fault,
+            fault=f"its full backup: {failure}" if failure else self._inspection_fault,
         )
         return status, last + 1 if making_from is None else min(making_from, last + 1)
 
@@ -124,16 +127,15 @@ class Housekeeper:
             return
         if is_other:
             self._begin(opened)
-        if self._making_from is not None and (fault := self._maker.poll()) is not None:
-            self._making_from, self._full_fault = None, fault and f"its full backup: {fault}"
-            self._retries.note(monotonic_s, has_failed=bool(fault))
-            self._is_expiry_due, self._knows_last_full, self._inspection_due_s = True, False, 0.0
+        if self._making_from is not None:
+            self._collect_result(monotonic_s)
+        self._make_room_if_needed(opened, now_s)
         if monotonic_s >= self._inspection_due_s:
-            is_in_trouble = self._writer.is_failing
+            is_in_trouble = self._writer.failure is not None
             self._inspect(opened)
             is_retried = self._failures and (is_in_trouble or self._failures <= QUIET_FAILURES)
             self._inspection_due_s = monotonic_s + (RETRY_S if is_retried else INSPECTION_S)
-        if self._writer.is_failing:
+        if self._writer.failure is not None:
             self._retries.shorten()  # the place has the same trouble, so try soon after it ends
         elif self._making_from is None and self._knows_last_full:
             self._start_if_due(opened, now_s, monotonic_s)
@@ -144,15 +146,40 @@ class Housekeeper:
         self._is_expiry_due, self._knows_last_full, self._inspection_due_s = True, True, 0.0
         self._has_scanned, self._recent, self._older = False, iter(()), iter(())
 
-    def _start_if_due(self, opened: OpenTimeline, now_s: int, monotonic_s: float) -> None:
-        """Start a full backup, if one is due and the pause after a failed one is over."""
+    def _collect_result(self, monotonic_s: float) -> None:
+        """If the full backup in progress has ended, record its result, and make an inspection due."""
+        try:
+            if not self._maker.is_stored():
+                return
+            self._full_failure, self._keep = None, self._schedule.keep
+        except Unavailable as failure:
+            self._full_failure = failure
+        self._retries.note(monotonic_s, has_failed=self._full_failure is not None)
+        self._making_from, self._knows_last_full = None, False
+        self._is_expiry_due, self._inspection_due_s = True, 0.0
+
+    def _make_room_if_needed(self, opened: OpenTimeline, now_s: int) -> None:
+        """If the place is full while a full backup is due, let the oldest one expire before that instead of after it.
+
+        Otherwise nothing would ever expire again. No more than one goes early, and never the only one.
+        """
+        failures = self._writer.failure, self._full_failure
+        is_full = any(isinstance(failure, PlaceFull) for failure in failures)
+        if is_full and self._keep == self._schedule.keep > 1 and self._is_due(opened, now_s):
+            self._keep, self._is_expiry_due, self._inspection_due_s = self._keep - 1, True, 0.0
+
+    def _is_due(self, opened: OpenTimeline, now_s: int) -> bool:
         head, findings, every_s = opened.head, self._findings, self._schedule.every_s
         first_usable = max(head.gap_end, head.other_keys_end, findings.lost_end)
-        if not is_full_due(findings.full, first_usable, self._writer.recipients, every_s, now_s):
-            self._full_fault = ""
+        return is_full_due(findings.full, first_usable, self._writer.recipients, every_s, now_s)
+
+    def _start_if_due(self, opened: OpenTimeline, now_s: int, monotonic_s: float) -> None:
+        """Start a full backup, if one is due and the pause after a failed one is over."""
+        if not self._is_due(opened, now_s):
+            self._full_failure = None
         elif self._retries.allows(monotonic_s) and self._writer.opener.is_open:
             self._maker.start(opened.number)
-            self._making_from = head.last.number
+            self._making_from = opened.head.last.number
 
     # --- inspections
 
@@ -184,7 +211,7 @@ class Housekeeper:
             repository.files.delete(layout.full_folder(timeline), names)
         if self._is_expiry_due:
             self._older = iter(())  # it would store the expired blocks again
-            expire(repository, timeline, self._schedule.keep)
+            expire(repository, timeline, self._keep)
             self._is_expiry_due = False
 
     def _read_last_full(self, opened: OpenTimeline) -> None:

@@ -11,7 +11,14 @@ import msgspec
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected, malformed_as
+from quarkparsec.errors import (
+    Corrupt,
+    Incompatible,
+    InvalidInput,
+    Rejected,
+    Unavailable,
+    malformed_as,
+)
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.layout import (
     BlockFileName,
@@ -31,10 +38,14 @@ READS_MAX: Final = 2
 _Record = TypeVar("_Record")
 
 
+class PlaceFull(Unavailable):
+    """A repository's disk or bucket has no room for a file."""
+
+
 class Files(Protocol):
     """The storage under a repository, addressed by relative paths. Its `str` is its location, without credentials.
 
-    All methods raise Unavailable, and Rejected if the operator must intervene.
+    All methods raise Unavailable, in particular PlaceFull, and Rejected if the operator must intervene.
     """
 
     @property

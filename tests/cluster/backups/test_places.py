@@ -30,7 +30,8 @@ from quarkparsec.errors import (
     Rejected,
     Unavailable,
 )
-from tests.cluster.backups.s3_server import ACCESS_KEY, SECRET_KEY, s3_server, troubled
+from quarkparsec.maintenance.backups.repository import PlaceFull
+from tests.cluster.backups.s3_server import ACCESS_KEY, BUCKET, SECRET_KEY, s3_server, troubled
 from tests.cluster.free_port import free_port
 
 pytestmark = pytest.mark.processes
@@ -102,7 +103,7 @@ def test_a_full_disk_is_named_and_leaves_no_part_of_a_file(tmp_path, monkeypatch
 
     place = open_place(str(tmp_path))
     monkeypatch.setattr(os, "fsync", fail)
-    with pytest.raises(Unavailable, match="full"):
+    with pytest.raises(PlaceFull, match="full"):
         place.write("file", b"contents")
     assert not list(tmp_path.iterdir())
 
@@ -169,6 +170,15 @@ def test_a_bucket_with_object_lock_takes_small_and_large_files(server):
         place.write("second", b"small")
         place.upload("third", io.BytesIO(contents))
         assert b"".join(place.download("third")) == contents
+
+
+def test_an_upload_deletes_the_parts_that_a_killed_one_has_left_in_its_folder(server):
+    client, keys = server.client(), ["killed/full/earlier", "killed/other/in progress"]
+    for key in keys:
+        client.create_multipart_upload(Bucket=BUCKET, Key=key)
+    open_place(server.url("killed")).upload("full/later", io.BytesIO(b"contents"))
+    left = client.list_multipart_uploads(Bucket=BUCKET, Prefix="killed/")["Uploads"]
+    assert [upload["Key"] for upload in left] == keys[1:]
 
 
 @pytest.mark.parametrize("at_first", ["expired", "missing"])

@@ -11,7 +11,7 @@ from quarkparsec.errors import InvalidInput, Unavailable
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.housekeeping import INSPECTION_S, QUIET_FAILURES, RETRY_S
 from quarkparsec.maintenance.backups.layout import BlockFileName, BlockId
-from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.repository import PlaceFull, Repository
 from quarkparsec.maintenance.backups.retention import RETRY_S_MIN
 from quarkparsec.root.members.certificates import Certificates
 from tests.maintenance.backups.worlds import (
@@ -48,6 +48,48 @@ def test_a_lower_number_of_kept_backups_makes_room_in_a_place_that_takes_no_bloc
     with pytest.raises(Unavailable, match="full"):
         Running(files, chain, keep=1).round()
     assert full_blocks(files) == [4]
+
+
+@pytest.mark.parametrize(
+    ("keep", "room", "fewest", "recovers"), [(3, 3, 2, True), (3, 2, 2, False), (1, 1, 1, False)]
+)
+def test_in_a_full_place_the_oldest_backup_makes_room_for_the_one_that_is_due(
+    keep, room, fewest, recovers
+):
+    chain, files = empty_chain(), MemoryFiles()
+    running, write = Running(files, chain, every_s=100, keep=keep), files.write
+    while running.maker.started < keep or len(full_blocks(files)) < keep:
+        running.round()
+
+    def write_within_quota(path, contents):
+        if path.endswith(".qpbackup") and len(full_blocks(files)) >= room:
+            raise PlaceFull("the place is full")
+        write(path, contents)
+
+    files.write, counts = write_within_quota, set()
+    chain.grow()
+    for _ in range(50):
+        status = running.round()
+        counts.add(len(full_blocks(files)))
+    assert min(counts) == fewest
+    assert (status.full_block, bool(status.fault)) == ((1, False) if recovers else (0, True))
+    assert len(full_blocks(files)) == (keep if recovers else fewest)
+
+
+@pytest.mark.parametrize(("failure", "every_s"), [(PlaceFull, 10**6), (Unavailable, 1)])
+def test_no_backup_expires_early_unless_the_place_is_full_and_the_next_is_due(failure, every_s):
+    def fail(*_):
+        raise failure("no")
+
+    chain = empty_chain()
+    files, _ = backed_up(chain, 2)
+    add_full(files, 1, chain, made_s=1)
+    chain.grow()
+    files.write, running = fail, Running(files, chain, every_s=every_s, keep=2)
+    for _ in range(3):
+        with suppress(Unavailable):
+            running.round()
+    assert full_blocks(files) == [0, 2]
 
 
 def test_failed_full_backups_leave_no_copies():
@@ -156,14 +198,14 @@ def test_a_plain_writer_stops_when_its_place_becomes_encrypted():
 
 def test_a_full_backup_follows_soon_after_an_outage_however_often_it_has_failed():
     chain, files = empty_chain(), MemoryFiles()
-    running, poll = Running(files, chain), None
-    poll, running.maker.poll = running.maker.poll, lambda: "no room"
+    running = Running(files, chain)
+    running.maker.is_stored = refuse
     while running.maker.started < 6:
         running.round()
     files.before = refuse
     with suppress(Unavailable):
         running.round()
-    files.before, running.maker.poll = lambda: None, poll
+    files.before = lambda: None
     running.round(running.now_s + RETRY_S_MIN)
     assert running.maker.started == 7
 

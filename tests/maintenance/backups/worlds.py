@@ -235,7 +235,7 @@ _HISTORIES = {}
 
 
 class SteppedMaker:
-    """Implements `FullBackupMaker`. A full backup takes two polls: one stores its file, and one its manifest."""
+    """Implements `FullBackupMaker`. A full backup takes two steps: one stores its file, and one its manifest."""
 
     def __init__(self, files, chain, recipients=(), size_bytes=1):
         self.files, self.chain, self.recipients, self.size_bytes = (
@@ -249,18 +249,14 @@ class SteppedMaker:
     def start(self, timeline):
         self.started, self.timeline, self.manifest = self.started + 1, timeline, None
 
-    def poll(self):
-        files, timeline = self.files, self.timeline
-        try:
-            if self.manifest is not None:
-                Repository(files).write_manifest(timeline, self.manifest)
-                return ""
-            self.manifest = upload_full(
-                files, timeline, self.chain, self.now_s, self.recipients, self.size_bytes
-            )
-        except Unavailable as error:
-            return str(error)
-        return None
+    def is_stored(self):
+        if self.manifest is not None:
+            Repository(self.files).write_manifest(self.timeline, self.manifest)
+            return True
+        self.manifest = upload_full(
+            self.files, self.timeline, self.chain, self.now_s, self.recipients, self.size_bytes
+        )
+        return False
 
     def cancel(self):
         self.timeline = None

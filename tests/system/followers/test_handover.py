@@ -8,6 +8,7 @@ import pytest
 import requests
 from eth_account import Account
 
+from cluster.backups.block_note import BlockNoteFile
 from cluster.commands.producer.handover import _risk_of_resuming
 from cluster.network.forwarding import SOURCE_WAIT_MS
 from cluster.network.keys import add_key
@@ -222,6 +223,8 @@ def test_a_deposed_producer_and_its_follower_stop_and_join_the_new_one_after_a_r
             (True, False),
             (True, True),
         ]
+        given_up = BlockNoteFile(old.data_dir).read().given_up
+        assert [block.number for block in given_up] == [*range(common + 1, last + 1)]
         ahead.start()
         for raw in (old.data_dir / "rewound-1.txt").read_text().split():
             heir.rpc("eth_sendRawTransaction", raw)

@@ -20,6 +20,9 @@ from quarkparsec.codec.json_text import read_typed_json
 REASON_LETTERS_MAX: Final = 1_000
 """The longest error text, which is sent to the master and to all gateways."""
 
+PLACE_FULL_STATUS: Final = 28
+"""The exit status of a full backup for which the place has no room: the number of ENOSPC."""
+
 
 @contextmanager
 def child_process(config: str, settings: str) -> Iterator[tuple[Identity, Backup]]:

@@ -1,7 +1,7 @@
 """One full backup for a repository, in a process of its own: `python -m … CONFIG SETTINGS MASTER TIMELINE`.
 
 It is verified before it is encrypted, and is valid once the stored file was read back with the same checksum. After
-a failure, the process prints the reason, and exits with status 1. The writer deletes what that leaves in the place.
+a failure, the process prints the reason, and exits with an error. The writer deletes what that leaves in the place.
 """
 
 from __future__ import annotations
@@ -22,7 +22,11 @@ from cluster.backups.place import Place, open_place
 from cluster.backups.writer_link import delete_draft, draft_folder
 from cluster.bus.identity import Identity
 from cluster.commands.backups.backup import write_verified_backup
-from cluster.commands.backups.continuous.child import child_process, format_error
+from cluster.commands.backups.continuous.child import (
+    PLACE_FULL_STATUS,
+    child_process,
+    format_error,
+)
 from cluster.configuration.cluster_file import Backup
 from cluster.disk.durable import make_folder
 from cluster.disk.workspace import space_checked_writer
@@ -31,7 +35,7 @@ from quarkparsec.chain.header import Header
 from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.layout import BlockId, Manifest
-from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.repository import PlaceFull, Repository
 
 NICENESS: Final = 5
 """This process's nice value: a third of the CPU share of a chain process. With less, it could starve."""
@@ -98,7 +102,7 @@ def main(config: str, settings: str, master: str, timeline: str) -> None:
     except (QuarkparsecError, OSError) as error:
         with suppress(BrokenPipeError):  # the writer has ended with its master
             os.write(sys.stdout.fileno(), format_error(error).encode())
-        sys.exit(exit_status.FAILED)
+        sys.exit(PLACE_FULL_STATUS if isinstance(error, PlaceFull) else exit_status.FAILED)
 
 
 if __name__ == "__main__":

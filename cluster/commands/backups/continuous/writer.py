@@ -27,7 +27,12 @@ from cluster.backups.place import open_place
 from cluster.backups.writer_link import ROUND_MS, WriterReport, child_environment, command_of
 from cluster.bus.identity import Identity
 from cluster.commands.backups.bus_client import BusClient
-from cluster.commands.backups.continuous.child import child_process, format_error, one_line
+from cluster.commands.backups.continuous.child import (
+    PLACE_FULL_STATUS,
+    child_process,
+    format_error,
+    one_line,
+)
 from cluster.configuration.cluster_file import Backup, load_secrets
 from cluster.runtime import exit_status
 from quarkparsec.chain.block import RootBlock
@@ -37,7 +42,7 @@ from quarkparsec.errors import PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.maintenance.backups.block_writer import BlockWriter
 from quarkparsec.maintenance.backups.housekeeping import QUIET_FAILURES, Housekeeper, Schedule
 from quarkparsec.maintenance.backups.ownership import BehindBackup, Owner
-from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.repository import PlaceFull, Repository
 from quarkparsec.maintenance.backups.settings import parse_period_s
 from quarkparsec.maintenance.backups.timelines import KeptBlocks
 from quarkparsec.network.block_range import BlockRange
@@ -146,12 +151,17 @@ class FullBackupProcess:
                 f"its process can't be started: {format_error(error)}",
             )
 
-    def poll(self) -> str | None:
+    def is_stored(self) -> bool:
         process = self._process
-        if process is None or process.poll() is None:
-            return None if process else self._failure
+        if process is None:
+            raise Unavailable(self._failure)
+        if process.poll() is None:
+            return False
         output, status = process.communicate()[0].decode(errors="replace"), process.returncode
-        return (output or f"the process has exited with status {status}") if status else ""
+        if status:
+            kind = PlaceFull if status == PLACE_FULL_STATUS else Unavailable
+            raise kind(output or f"the process has exited with status {status}")
+        return True
 
     def cancel(self) -> None:
         if (process := self._process) is not None:
