@@ -2,7 +2,7 @@
 
 Two processes work together if neither is too old for the other, and both write the same rows: replicas copy each
 other's rows as they are. Data format 6 is format 5 with blocks in execution order (`chain.rules`), shorter rows and
-pruning. Formats 7 to 12 add revisions 1 to 6 of the rules.
+pruning. Formats 7 to 13 add revisions 1 to 7 of the rules.
 
 Every database stores its format number, the *mark*, and raises it only when it stores a block that needs a later
 format. A chain makes no such block while one of its processes is too old for it. From then on, its master refuses
@@ -28,16 +28,16 @@ from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible
 
-RELEASE: Final = "0.11.0"
+RELEASE: Final = "0.12.0"
 
-PROTOCOL: Final = 13
+PROTOCOL: Final = 14
 PROTOCOL_MIN: Final = 12
 """The oldest protocol that a peer may speak: that of the last release, from which a running cluster is upgraded."""
 
-UPGRADED_PROTOCOL: Final = 13
+UPGRADED_PROTOCOL: Final = 14
 """The oldest protocol of a process that knows the latest revision of the rules."""
 
-DATA_FORMAT: Final = 12
+DATA_FORMAT: Final = 13
 """The format of databases, root logs and backups with the latest revision of the rules."""
 
 TRUE_BLOCKS_FORMAT: Final = 6

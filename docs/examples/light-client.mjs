@@ -127,7 +127,7 @@ const sameQuorum = (a, b) => a.threshold === b.threshold && memberText(a.members
 function readRules(fields) {
   const [positional, named] = splitFields(fields)
   const number = (name) => int(named.get(name) ?? '0x')
-  check(number('revision') <= 6, `the rules have revision ${number('revision')}: upgrade this client`)
+  check(number('revision') <= 7, `the rules have revision ${number('revision')}: upgrade this client`)
   const members = readMembers(named.get('members') ?? [])
   const quorum = { since: number('members_since'), members, threshold: number('threshold') }
   const [producer, owner] = [optionalAddress(positional[9]), optionalAddress(positional[10])]

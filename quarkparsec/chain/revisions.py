@@ -70,7 +70,10 @@ SAVED_DELTAS: Final = 6
 """The revision from which a shard's saved tries have deltas (`state.saved_tries`). Earlier releases can't prove old
 states from those, and until then they may still open the database."""
 
-LATEST_REVISION: Final = GROWING_LIMITS
+COLLECTED_FEES: Final = 7
+"""The revision from which the rules can pay the base fee to the coinbase (`collect_base_fee`)."""
+
+LATEST_REVISION: Final = COLLECTED_FEES
 """The revision to which this release upgrades a chain."""
 
 

@@ -8,12 +8,12 @@ import tarfile
 from tests.needs import HISTORY
 from tests.system.processes.running_cluster import ROOT
 
-LAST, EARLIER, OLD = "0.10.0", "0.9.0", "0.3.0"
+LAST, EARLIER, OLD = "0.11.0", "0.9.0", "0.3.0"
 """The release that is upgraded while it runs, and two earlier ones that follow this one or are followed."""
-REVISIONS = {LAST: 5, EARLIER: 4, OLD: 0}
-PROTOCOLS = {LAST: 12}
+REVISIONS = {LAST: 6, EARLIER: 4, OLD: 0}
+PROTOCOLS = {LAST: 13}
 COMMITS = {
-    LAST: "6902e15b69d105113c860d2fafb22aae630eb5e2",
+    LAST: "877cefe4475c7e9e0d2c648aa0d6763ac9fe0282",
     EARLIER: "076984256fa2dbe227059fbaae093642e7734875",
     OLD: "edd686bed4cee2a14d6b28c5097cf4e32c8bbad5",
 }

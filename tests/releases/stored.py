@@ -71,7 +71,7 @@ The archives, each with its data format and its contents:
     c169fb8-backup   12   a backup of that chain
     c169fb8-dev      12   like `c927833-dev`, with revision 6 of the rules
     c169fb8-members  12   like `c927833-members`, with revision 6 of the rules
-    02827e8          12   release 0.11.0: like `c169fb8`
+    02827e8          12   like `c169fb8`
     02827e8-backup   12   a backup of that chain
     02827e8-pruned   12   like `6902e15-pruned`
     02827e8-dev      12   like `c169fb8-dev`
@@ -80,6 +80,18 @@ The archives, each with its data format and its contents:
                               and busy blocks. With an exemption, and a continuous backup that is encrypted from the
                               middle on
     02827e8-spreading-backup  a backup of that chain, while the second token's old storage is being cleared
+    877cefe          12   release 0.11.0: like `6902e15`, with revision 6, calls that ran by sums, and the rule
+                          `live_spreading` from a later block on
+    877cefe-backup   12   a backup of that chain
+    877cefe-pruned   12   such a chain after pruning
+    877cefe-dev      12   such a development chain, with a snapshot
+    877cefe-members  12   like `6902e15-members`, with sums, and a refill whose number has nine bytes
+    877cefe-members-backup        a backup of that chain, with the receipts
+    877cefe-members-encrypted     an encrypted continuous backup of that chain, with its key
+    877cefe-spreading             one token is spread, another is being copied, and a third is exempt. With proofs at
+                                  every block, which need the deltas of saved tries
+    877cefe-spreading-backup      a backup of that chain
+    877cefe-spreading-continuous  its continuous backup, in plain files
 """
 
 import json
@@ -92,7 +104,7 @@ from quarkparsec.primitives.store import MemoryStore
 
 FOLDER = Path(__file__).parent
 FORMAT_2 = ("505ee70", "505ee70-killed")
-WITH_A_MEMBER = ("0769842-members", "6902e15-members")
+WITH_A_MEMBER = ("0769842-members", "6902e15-members", "877cefe-members")
 """The archives that have a second cluster, in `member/`."""
 
 ENTRY_POINT = "0x0000000071727de22e5e9d8baf0edac6f37da032"

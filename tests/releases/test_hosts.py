@@ -4,6 +4,7 @@ import pytest
 
 from quarkparsec.versions import RELEASE
 from tests.patience import wait_for
+from tests.releases.last_release import LAST
 from tests.system.hosts.guide import LOST_HOST, MAIN_PART, Guide
 from tests.system.hosts.network import Network
 from tests.system.hosts.running_hosts import view, wait_until_whole
@@ -44,9 +45,8 @@ def test_a_host_is_replaced_while_a_master_of_the_last_release_leads(tmp_path, l
         wait_until_repaired(guide, 3, (1, 2, 5))
         wait_until_one_may_be_lost()
         wait_for(
-            lambda: {*releases().values()} == {None, "0.10.0", RELEASE}, "a release is missing"
+            lambda: {*releases().values()} == {None, LAST, RELEASE}, "a release is missing"
         )
-        guide.enter(5, "quarkparsec change-replicas 5 2>&1 | grep 'upgrade it first'")
         network.switch_off(1)
         wait_until_paid(host=5)
         guide.enter(1, "quarkparsec run-host", keeps_running=True)

@@ -5,11 +5,15 @@ and passes the audit.
 import json
 import re
 from collections import defaultdict
+from contextlib import closing
 from functools import partial
 
 import pytest
 
+from cluster.disk.leveldb import LevelDBStore
 from quarkparsec.chain.rules import LATEST_REVISION
+from quarkparsec.codec.quantities import data
+from quarkparsec.root.store import RootStore
 from tests.conformance.blocks.readers import check_is_true
 from tests.conformance.blocks.shown import Shown
 from tests.patience import wait_for
@@ -108,9 +112,13 @@ def check_that_saved_transactions_succeed(cluster, then):
         assert wait_for(receipt_of, "a saved transaction doesn't run")["status"] == "0x1"
 
 
+def until_spread(cluster):
+    wait_for(lambda: not cluster.rpc("qp_getCluster")["spreading"]["current"], "no end")
+
+
 def check_that_spreading_ends(cluster, spreading):
     """The contract that the release was spreading becomes spread, and the release's exemption still holds."""
-    wait_for(lambda: not cluster.rpc("qp_getCluster")["spreading"]["current"], "no end")
+    until_spread(cluster)
     proof = cluster.rpc("eth_getProof", spreading["contract"], SLOTS, "latest")
     assert all("part" in slot for slot in proof["storageProof"])
     assert sum(int(slot["value"], 16) for slot in proof["storageProof"]) == 1_000 * len(SLOTS)
@@ -118,19 +126,55 @@ def check_that_spreading_ends(cluster, spreading):
     assert exempt in script("spread", "--data-dir", cluster.data_dir)
 
 
+def check_that_begun_work_ends(cluster, then):
+    """The members certify, a contract becomes spread, and a scheduled change arrives, as far as the chain has those."""
+    for label in then.get("held keys", ()):  # an unpacked data directory is a copy
+        give_key(cluster, label)
+    if "certifies" in then:
+        until_finalized(cluster)
+    if "spreading" in then:
+        check_that_spreading_ends(cluster, then["spreading"])
+    if "after_spreading" in then:
+        until_spread(cluster)
+        assert differing(cluster, then["after_spreading"]) == []
+    if "upcoming" in then:
+        reach(cluster, then["upcoming"])
+
+
 def is_about_the_past(call):
     is_of_a_block = "latest" not in json.dumps(call["params"]) and not shows_waiting(call)
     return bool(PAST.match(call["method"])) and is_of_a_block
+
+
+def source_of(then, folder):
+    """The arguments with which `restore` finds the backup in an unpacked archive, and the flags that continue it."""
+    if "continuous" not in then:
+        return [folder / "chain.qpbackup"], []
+    source, flags = [folder / "continuous"], ["--backup-to", str(folder / "continuous")]
+    if recipient := then["continuous"].get("recipient"):
+        source += ["--identity", folder / "identity.txt"]
+        flags += ["--backup-recipients", recipient]
+    return source, flags
+
+
+def check_that_both_timelines_are_restored(source, then, last, folder):
+    """A restore from the release's full backup goes through its blocks, and on to the block `last` of this one."""
+    both = "--timeline", 2, "--full-backup", then["continuous"]["full"]
+    # No member has certified the new blocks, because a backup has no keys.
+    forced = ["--force"] if "receipts" in then else []
+    script("restore", *source, *both, *forced, "--data-dir", folder)
+    with closing(LevelDBStore(folder / "master-0")) as rows:
+        assert data(RootStore(rows).require(int(last["number"], 16)).hash) == last["hash"]
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_a_chain_of_a_release_goes_on(name, tmp_path):
     data_dir = unpack(name, tmp_path)
     then = recorded(data_dir)
-    cluster = RunningCluster(data_dir, *then["options"])
+    source, backing_up = source_of(then, tmp_path)
+    cluster = RunningCluster(data_dir, *then["options"], *backing_up)
     if not data_dir.exists():
-        backup = tmp_path / "chain.qpbackup"
-        script("restore", backup, "--data-dir", data_dir, "--rpc-port", cluster.port)
+        script("restore", *source, "--data-dir", data_dir, "--rpc-port", cluster.port)
     with cluster:
         if name in DIFFS_WITHOUT_TIPS:
             add_tips(cluster, then["calls"])
@@ -142,22 +186,20 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         pay(cluster, then["payment"])
         check_that_saved_transactions_succeed(cluster, then)
         go_on(cluster)
-        for label in then.get("held keys", ()):  # an unpacked data directory is a copy
-            give_key(cluster, label)
-        if "certifies" in then:
-            until_finalized(cluster)
-        if "spreading" in then:
-            check_that_spreading_ends(cluster, then["spreading"])
-        if "upcoming" in then:
-            reach(cluster, then["upcoming"])
+        check_that_begun_work_ends(cluster, then)
         assert differing(cluster, list(filter(is_about_the_past, then["calls"]))) == []
         if "after_revert" in then:
             assert differing(cluster, then["after_revert"]) == []
             go_on(cluster)
+        if backing_up:
+            last = block_at(cluster, go_on(cluster))
+            assert until_stored(cluster)["timeline"] == 2
     assert "no errors found" in script("audit", "--data-dir", data_dir, "--all")
+    if backing_up:
+        check_that_both_timelines_are_restored(source, then, last, tmp_path / "again")
 
 
-@pytest.mark.parametrize("name", [name for name in NAMES if name.endswith("-spreading")])
+@pytest.mark.parametrize("name", ["02827e8-spreading"])
 def test_a_continuous_backup_of_a_release_is_continued_and_restored(name, tmp_path):
     data_dir, place = unpack(name, tmp_path), tmp_path / "continuous"
     then, identity = recorded(data_dir), ("--identity", tmp_path / "identity.txt")

@@ -10,7 +10,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.versions import OUR_VERSIONS
 
 
-@pytest.mark.parametrize(("is_upgraded", "oldest"), [(False, 12), (True, 13)])
+@pytest.mark.parametrize(("is_upgraded", "oldest"), [(False, 13), (True, 14)])
 def test_a_process_that_is_too_old_for_the_chains_rules_is_refused(is_upgraded, oldest):
     machine = Mock(is_upgraded=is_upgraded, topology=Mock(slaves=()))
     config = SimpleNamespace(masters=(), vacant=(), gateway_names=())

@@ -309,8 +309,8 @@ await forgery('rules that the state root lacks', /state root/, () => {
   fields[7][9] = stranger.address
   return { qp_getRootBlock: () => toBase64(toRlp(fields)) }
 })
-await forgery('an unknown revision', /revision 7/, () => ({
-  qp_getRootBlock: () => toBase64(rebuilt(firstHex, (fields) => fields[7].splice(-1, 1, named('revision', '0x07')))),
+await forgery('an unknown revision', /revision 8/, () => ({
+  qp_getRootBlock: () => toBase64(rebuilt(firstHex, (fields) => fields[7].splice(-1, 1, named('revision', '0x08')))),
 }))
 
 // Producers
