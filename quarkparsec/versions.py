@@ -31,7 +31,7 @@ from quarkparsec.errors import Incompatible
 RELEASE: Final = "0.12.0"
 
 PROTOCOL: Final = 14
-PROTOCOL_MIN: Final = 12
+PROTOCOL_MIN: Final = 13
 """The oldest protocol that a peer may speak: that of the last release, from which a running cluster is upgraded."""
 
 UPGRADED_PROTOCOL: Final = 14

@@ -6,9 +6,8 @@ roster_follower   keeps a host's cluster.json in step with the roster
 own_etcd          this host's etcd member
 joining           adds this machine as a host
 replacing         replaces a failed host with this machine
-presence          which hosts are connected, and their releases
+presence          which hosts are connected
 status_snapshot   the planner's input, from a gateway's answers
 forecast          what a requested change would do
 progress          prints how the planner carries it out
-fallback_planner  plans for this host while a master of an older release leads
 """

@@ -23,7 +23,6 @@ from cluster.disk.watched import version_of
 from cluster.etcd.member import HOST_FOLDER, EtcdMember, members_here
 from cluster.hosts import own_etcd
 from cluster.hosts.bundle import repack
-from cluster.hosts.fallback_planner import run_fallback_planner
 from cluster.hosts.joining import add_slaves
 from cluster.hosts.progress import Progress
 from cluster.hosts.roster_follower import RosterFollower
@@ -292,8 +291,6 @@ async def _report_status(console: Console, host: Host, *, has_run: bool) -> None
         asyncio.TaskGroup() as tasks,
     ):
         tasks.create_task(_show_joining(console, host, admin))
-        if host.address and host.config.etcd:
-            tasks.create_task(run_fallback_planner(host.follower.identity, admin, host.address))
         readiness = Readiness(
             admin,
             RpcClient(session, public_url(directory.path, host.config, own)),

@@ -33,7 +33,7 @@ from quarkparsec.replication.moves.arrival import (
 from quarkparsec.types import ShardId
 from quarkparsec.wire.copies import CopyQuery
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.moves import ClosePool, EndMove, MoveId, MoveOrder, PoolClosed
+from quarkparsec.wire.moves import EndMove, MoveId, MoveOrder
 
 log = logging.getLogger("moves")
 
@@ -69,9 +69,6 @@ class SlaveMoves:
 
     def take(self, order: MoveOrder) -> None:
         """Carry out an order of the master."""
-        if isinstance(order, ClosePool):
-            self._notify_master(PoolClosed(order.shard_id, order.move))
-            return
         if isinstance(order, EndMove):
             self._snapshots.drop(order.shard_id, order.move)
         self._step(order)

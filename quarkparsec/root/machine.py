@@ -455,7 +455,7 @@ class RootMachine:
             return WritingRootBlock(empty[-1], self._write(empty[-1], splits=False), skipped)
         else:
             round_ = self._schedule.next_round(head)
-            plan = self.importer.next_plan(head, shards, round_, is_upgraded=self.is_upgraded)
+            plan = self.importer.next_plan(head, shards, round_)
             self._rearrangement.splits = plan is not None and plan.splits(head)
             if self.role.is_paused and self.importer.is_stalled:
                 self.importer.clear()

@@ -443,7 +443,7 @@ class Schedule:
         has_sums = allows_sums(
             revision_of(rules), any_key=self._genesis.contract_calls == "any_key"
         )
-        if has_sums and self._rule_changes.is_upgraded and head.shard_count > 1:
+        if has_sums and head.shard_count > 1:
             plan = plan._replace(summed_calls_min=leg_plan.SUMMED_CALLS_MIN)
         return plan.under(rules, head)
 

@@ -111,7 +111,6 @@ class AutopilotView(Struct, frozen=True, array_like=True):
     vacated: tuple[tuple[ShardId, str, int], ...] = ()
     """The shards that were lately moved, each with the slave that it has left, and when."""
     spreading: SpreadingView | None = None
-    """None from a master of release 0.10.0."""
     copies: tuple[CopyView, ...] = ()
     """What the next leading master resumes."""
     leaving: tuple[str, ...] = ()

@@ -51,7 +51,7 @@ from msgspec import Meta, Struct
 from quarkparsec.types import Demand, Epoch, ShardId
 from quarkparsec.wire.amounts import AmountField, to_amount
 from quarkparsec.wire.development import AccountChange
-from quarkparsec.wire.load import Census, LegPlan, Routes, StorageTally, Tally
+from quarkparsec.wire.load import Census, LegPlan, StorageTally, Tally
 
 HashField = Annotated[bytes, Meta(min_length=32, max_length=32)]
 CountField = Annotated[int, Meta(ge=0)]
@@ -308,11 +308,8 @@ class Open(Struct, frozen=True, tag=True):
     late: OpenLane | None = None
     """The lane in which the shard begins, if lane 1 is over. Then it only serves other shards, not its pool."""
 
-    routes: Routes = Routes()
-    """Unused. Release 0.10.0 sends it."""
-
     summed_calls_min: CountField = 0
-    """From so many calls on, lane 2 runs them by sums. 0 if the rules or older processes don't allow that."""
+    """From so many calls on, lane 2 runs them by sums. 0 if the rules don't allow that."""
 
     spreading: bytes = b""
     """The encoded step in spreading an existing contract, if that concerns this shard."""

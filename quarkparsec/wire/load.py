@@ -125,14 +125,6 @@ class StorageTally(Struct, frozen=True, array_like=True):
     """The plain contracts whose slots would divide, each with its changed words."""
 
 
-class Routes(Struct, frozen=True, array_like=True):
-    """Where release 0.10.0 runs calls. Later releases decode and ignore it."""
-
-    meetings: dict[bytes, ShardId] = {}
-    leaving: dict[bytes, bool] = {}
-    crowded: tuple[ShardId, ...] = ()
-
-
 class CoreUse(Struct, frozen=True, array_like=True):
     """How many cores were in use since a slave's last report, on average."""
 

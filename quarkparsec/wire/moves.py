@@ -19,8 +19,7 @@ move, except that a new leading master resumes a copy. A target with a complete 
 master has written the topology. So it sends Arrived again to each master that it connects to, and gets EndMove or the
 topology as the answer.
 
-The source's txpool stays open throughout, because the next leader collects it. ClosePool and PoolClosed only serve a
-rolling upgrade from release 0.10.0, and can go when PROTOCOL_MIN reaches 13.
+The source's txpool stays open throughout, because the next leader collects it.
 """
 
 from __future__ import annotations
@@ -62,15 +61,6 @@ class FetchShard(Struct, frozen=True, tag=True):
     source: str
 
 
-class ClosePool(Struct, frozen=True, tag=True):
-    """From a master of release 0.10.0 to the source: the shard is held. That master waits for PoolClosed."""
-
-    shard_id: ShardId
-    move: MoveId
-    block_hash: HashField
-    """The hash of the shard's last block in the root chain."""
-
-
 class CompleteCopy(Struct, frozen=True, tag=True):
     """To the target: the source's shard has stopped. Copy the last blocks, and make the copy durable."""
 
@@ -110,14 +100,6 @@ class CopyCaughtUp(Struct, frozen=True, tag=True):
     move: MoveId
 
 
-class PoolClosed(Struct, frozen=True, tag=True):
-    """The answer to ClosePool. A slave of release 0.10.0 repeats it, and keeps its pool closed, until the move
-    ends."""
-
-    shard_id: ShardId
-    move: MoveId
-
-
 class Arrived(Struct, frozen=True, tag=True):
     """From the target: the copy has the shard's last block, and is durable."""
 
@@ -133,5 +115,5 @@ class MoveFailed(Struct, frozen=True, tag=True, rename={"reason": "words"}):
     reason: str
 
 
-MoveOrder = FetchShard | ClosePool | CompleteCopy | EndMove
-MoveReport = CopyProgress | CopyCaughtUp | PoolClosed | Arrived | MoveFailed
+MoveOrder = FetchShard | CompleteCopy | EndMove
+MoveReport = CopyProgress | CopyCaughtUp | Arrived | MoveFailed

@@ -101,14 +101,14 @@ class SetAutopilot(BusMessage, frozen=True):
 
 
 class SpreadContract(BusMessage, frozen=True):
-    """Spread an existing contract: Moves, once a block has begun. A master of release 0.10.0 doesn't know this."""
+    """Spread an existing contract: Moves, once a block has begun."""
 
     contract: Recipient
     shard_key: ShardKey
 
 
 class ExemptContract(BusMessage, frozen=True):
-    """Keep a contract from being spread, or allow that again: Moves. A master of release 0.10.0 doesn't know this."""
+    """Keep a contract from being spread, or allow that again: Moves."""
 
     contract: Recipient
     is_exempt: bool

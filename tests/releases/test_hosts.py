@@ -44,9 +44,7 @@ def test_a_host_is_replaced_while_a_master_of_the_last_release_leads(tmp_path, l
         wait_for(lambda: releases().get("master-2"), "the new master doesn't start")
         wait_until_repaired(guide, 3, (1, 2, 5))
         wait_until_one_may_be_lost()
-        wait_for(
-            lambda: {*releases().values()} == {None, LAST, RELEASE}, "a release is missing"
-        )
+        wait_for(lambda: {*releases().values()} == {None, LAST, RELEASE}, "a release is missing")
         network.switch_off(1)
         wait_until_paid(host=5)
         guide.enter(1, "quarkparsec run-host", keeps_running=True)

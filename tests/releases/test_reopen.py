@@ -127,7 +127,7 @@ def check_that_spreading_ends(cluster, spreading):
 
 
 def check_that_begun_work_ends(cluster, then):
-    """The members certify, a contract becomes spread, and a scheduled change arrives, as far as the chain has those."""
+    """The members certify, a contract becomes spread, and a scheduled change arrives, if the chain has those."""
     for label in then.get("held keys", ()):  # an unpacked data directory is a copy
         give_key(cluster, label)
     if "certifies" in then:

@@ -21,8 +21,15 @@ from quarkparsec.versions import PROTOCOL, PROTOCOL_MIN, RELEASE
 from quarkparsec.wire.envelope import Message
 
 RELEASES: Final = Path(__file__).with_name("releases")
-RETIRED: Final = {"AwaitPool", "PoolPart", "PoolPassedOn", "ReadPool"}
+RETIRED: Final = {"ClosePool", "PoolClosed"}
 """Messages that an accepted release still knows, but only for peers that this one refuses."""
+EMPTIED: Final = {
+    "Open": {"routes"},
+    "Submit": {"lessons"},
+    "SubmitResponse": {"routes", "lessons", "places"},
+}
+"""Fields that an accepted release always sends empty, by their messages. A map may lose them, and an array their
+types."""
 
 
 def present_shapes() -> dict[str, Any]:
@@ -44,6 +51,7 @@ def shape_of(kind: Any) -> Any:
 def breaks(old: Any, new: Any, where: str) -> Iterator[str]:
     """The differences that keep one release from reading the other's message."""
     if isinstance(old, dict) and isinstance(new, dict):
+        emptied = EMPTIED.get(old.get("#", ""), set())
         for index, (name, shape) in enumerate(new.items()):
             known = {key.rstrip("?"): key for key in old}.get(name.rstrip("?"))
             if known is None:
@@ -51,9 +59,10 @@ def breaks(old: Any, new: Any, where: str) -> Iterator[str]:
                     yield f"{where}.{name} is new, and has no default"
             elif old.get("as") == "array" and list(old).index(known) != index:
                 yield f"{where}.{name} has moved"
-            else:
+            elif name.rstrip("?") not in emptied:
                 yield from breaks(old[known], shape, f"{where}.{name}")
         gone = {key.rstrip("?") for key in old} - {key.rstrip("?") for key in new}
+        gone -= emptied if old.get("as") == "map" else set()
         yield from (f"{where}.{name} is gone" for name in sorted(gone))
     elif isinstance(old, list) and isinstance(new, list) and len(old) == len(new):
         for pair in zip(old, new, strict=True):

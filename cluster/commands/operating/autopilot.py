@@ -81,10 +81,9 @@ def main(
     status = ask_status(data_dir)
     if (view := status.autopilot) is None:
         raise Rejected(NO_AUTOPILOT)
-    change = [None if switch is None else switch == "on", max_shards, replace_after_s]
-    if copy_mb_per_s is not None:  # a gateway of release 0.10.0 takes only three
-        change.append(copy_mb_per_s)
-    if change != [None, None, None]:
+    is_on = None if switch is None else switch == "on"
+    change = [is_on, max_shards, replace_after_s, copy_mb_per_s]
+    if any(value is not None for value in change):
         view = Autopilot.read(ask_admin(data_dir, "admin_setAutopilot", *change))
     first, *others = autopilot_lines(view, time.time())
     click.echo(with_addresses("\n".join([f"The autopilot is {first}", *others]), status))

@@ -24,7 +24,7 @@ from cluster.commands.operating.requested_changes import (
 )
 from cluster.configuration.cluster_file import ClusterConfig, load_config
 from cluster.hosts.forecast import ATTACHED, cluster_of
-from cluster.hosts.presence import check_all_upgraded, check_master_reports, check_runs
+from cluster.hosts.presence import check_all_follow_roster, check_master_reports, check_runs
 from cluster.hosts.roster_follower import RosterFollower
 from cluster.local.directory.admin_port import admin_client, read_loads
 from cluster.local.directory.layout import DataDirectory
@@ -87,7 +87,7 @@ async def _make_proposal(admin: RpcClient, follower: RosterFollower) -> Proposal
     check_master_reports(view)
     if _has_five_replicas(follower.config, view):
         return None
-    check_all_upgraded(view, follower.roster.launchers)
+    check_all_follow_roster(view, follower.roster.launchers)
     if leaving := follower.roster.desired.leaving:
         raise Rejected(f"{', '.join(leaving)} is being retired; wait until that is done")
     return proposal(follower.config, follower.roster, view, await read_loads(admin))

@@ -176,7 +176,7 @@ def _full_disks(view: Findings) -> Iterator[str]:
 
 
 def _stall_reasons(view: Findings) -> dict[str, str]:
-    """Return the error of each stalled process, by its name. A gateway of release 0.10.0 reports none."""
+    """Return the error of each stalled process, by its name."""
     return {process.name: process.fault for process in view.processes if process.fault}
 
 

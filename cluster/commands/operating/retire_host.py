@@ -29,7 +29,6 @@ from cluster.hosts.forecast import cluster_of
 from cluster.hosts.presence import (
     check_master_reports,
     check_runs,
-    check_supports_desired_state,
     host_of,
     hosts_with,
 )
@@ -171,7 +170,6 @@ def _check_can_retire(config: ClusterConfig, roster: Roster, view: AdminStatus, 
         )
     if not {*hosts_with(view, "gateway")} - {host, *roster.desired.leaving}:
         raise Rejected(f"only the gateway on {host} runs; start another one first")
-    check_supports_desired_state(view)
 
 
 async def _wait_until_retired(

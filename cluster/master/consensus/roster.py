@@ -3,7 +3,7 @@
 It is a few keys in etcd, which are read and written together. The launcher of every host reads them each second, and
 brings its cluster.json up to date (cluster/hosts/roster_follower.py). So a host that was off learns everything when
 it returns. Each change is applied once, so an operator's later edit stays. Running processes follow that file
-(cluster/bus/address_book.py). Release 0.10.0 reads only the first two keys.
+(cluster/bus/address_book.py).
 
 Without etcd, the roster is a file, which only the processes of one machine share.
 """

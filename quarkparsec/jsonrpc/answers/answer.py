@@ -1,7 +1,7 @@
 """Turns the one declaration of an answer into its JSON, its schema and its reader.
 
 In JSON, names are in camelCase, and an `int` is a hex quantity. None is null, and a field that is UNSET is left out.
-A field that is newer than release 0.10.0 needs a default, because commands also read that release's gateways.
+A field that is newer than release 0.11.0 needs a default, because commands also read that release's gateways.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class Answer(Struct, rename="camel"):
             return convert(_with_numbers(_type_of(cls), view), cls)
         except (ValidationError, ValueError) as error:
             raise Unavailable(
-                f"the answer isn't that of a gateway of release 0.10.0 or later: {error}"
+                f"the answer isn't that of a gateway of release 0.11.0 or later: {error}"
             ) from error
 
     @classmethod

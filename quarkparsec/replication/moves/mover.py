@@ -74,7 +74,6 @@ from quarkparsec.wire.moves import (
     MoveOrder,
     MoveReport,
     MoveStage,
-    PoolClosed,
 )
 from quarkparsec.wire.operations import DrainView, Moves
 
@@ -274,10 +273,7 @@ class Mover:
         report = event.report
         if report.shard_id >= self._topology.shard_count:
             return False
-        group = self._topology.groups[report.shard_id]
-        if isinstance(report, PoolClosed):
-            return group.leader != event.name
-        return event.name in group.replicas
+        return event.name in self._topology.groups[report.shard_id].replicas
 
     def _note_progress(self, state: AwaitingCopy, report: CopyProgress) -> State:
         self._set_deadline(MOVE_SILENCE_MS)
@@ -321,7 +317,7 @@ class Mover:
         group = event.topology.groups[move.shard_id]
         if move.target not in group.replicas:
             return state
-        # The source still leads, and a slave of release 0.10.0 may have closed its pool.
+        # The source keeps the shard, so only this tells it to drop its snapshot.
         if group.leader == move.source:
             self._send(move.source, EndMove(move.shard_id, move.id))
         self._end(MoveStage.DONE, "")
@@ -354,7 +350,7 @@ class Mover:
         self._set_deadline(MOVE_RETRY_MS)
         return AwaitingLeader(move._replace(source=leader, change=change))
 
-    def _fail_resumed(self, state: AwaitingCopy, _: PoolClosed | Arrived) -> State:
+    def _fail_resumed(self, state: AwaitingCopy, _: Arrived) -> State:
         """Fail a resumed move whose cutover the previous master had begun: the shard is no longer paused."""
         return self._fail(state, "the master has changed during the cutover")
 
@@ -483,7 +479,7 @@ def _senders(move: Underway, report: MoveReport) -> tuple[str, ...]:
     """Return the slaves from which a report of this type is accepted (rule 5)."""
     if isinstance(report, MoveFailed):
         return move.source, move.target
-    return (move.source,) if isinstance(report, PoolClosed) else (move.target,)
+    return (move.target,)
 
 
 _Transition = Callable[[Mover, Any, Any], State]
@@ -514,7 +510,6 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
 REPORTS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     CopyProgress: {AwaitingCopy: Mover._note_progress},
     CopyCaughtUp: {AwaitingCopy: Mover._hold},
-    PoolClosed: {AwaitingCopy: Mover._fail_resumed},
     Arrived: {AwaitingArrival: Mover._write_topology, AwaitingCopy: Mover._fail_resumed},
     MoveFailed: {
         AwaitingCopy: Mover._fail_unless_opening,

@@ -150,14 +150,9 @@ class Importer:
             found.append(given)
         return found
 
-    def next_plan(
-        self, head: RootBlock, shards: ShardTracker, round_: Round, *, is_upgraded: bool
-    ) -> EpochPlan | None:
+    def next_plan(self, head: RootBlock, shards: ShardTracker, round_: Round) -> EpochPlan | None:
         """Return the plan of the epoch that imports the next queued block. Return None if there is no block, or it
-        must wait, needs an absent shard or is invalid. An invalid block is also refuted.
-
-        `is_upgraded`: whether all slaves support excerpts and previews.
-        """
+        must wait, needs an absent shard or is invalid. An invalid block is also refuted."""
         if not self._queue:
             return None
         root = self._queue[0].root
@@ -172,12 +167,12 @@ class Importer:
             self.refute(fault, is_in_root=True)
             return None
         try:
-            blocks = self._first_blocks(has_excerpts=is_upgraded)
+            blocks = self._first_blocks()
         except InvalidInput as error:
             self.refute(str(error))
             return None
         plan = given_plan(self._queue[0], head, round_, blocks)
-        return self._with_previews(plan, head) if is_upgraded and len(self._queue) > 1 else plan
+        return self._with_previews(plan, head) if len(self._queue) > 1 else plan
 
     def take_excerpts(self, made: ExcerptsMade) -> None:
         """Collect what one shard has extracted from its part of the next block for the other shards (the legs that
@@ -185,13 +180,13 @@ class Importer:
         for message in self._ahead[1].take(made) if self._ahead else ():
             self._effects.send(message)
 
-    def _first_blocks(self, *, has_excerpts: bool) -> dict[ShardId, GivenBlock]:
+    def _first_blocks(self) -> dict[ShardId, GivenBlock]:
         """Return the shard blocks of the first queued block, reusing those that were prepared for its preview. Raises
         InvalidInput."""
         ahead, self._ahead = self._ahead, None
         if ahead and ahead[0] is self._queue[0]:
             return ahead[1].blocks
-        return _shard_blocks(self._queue[0], has_excerpts=has_excerpts)
+        return _shard_blocks(self._queue[0], has_excerpts=True)
 
     def _with_previews(self, plan: EpochPlan, head: RootBlock) -> EpochPlan:
         """Return `plan` with previews, which send the shards their parts of the second queued block ahead of time. If

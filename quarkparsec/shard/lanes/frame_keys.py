@@ -82,8 +82,8 @@ class FrameKeys:
         stand.
 
         A run may stand if it had the required key, or if no key could change its result. `usual_key`: the
-        transaction's key before a shard of release 0.10.0 sent it elsewhere. `lender` supplies copies of other
-        shards' accounts, as it did for the run. Raises KeysNeeded.
+        transaction's key in its sender's pool, if it is pinned to one. `lender` supplies copies of other shards'
+        accounts, as it did for the run. Raises KeysNeeded.
         """
         state, context, had = self._draft.state, self._draft.context, self._draft.journal.frame_key
         if (

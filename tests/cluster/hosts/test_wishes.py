@@ -10,7 +10,7 @@ from cluster.commands.operating import change_replicas, retire_host
 from cluster.configuration.cluster_file import EtcdConfig, load_config
 from cluster.hosts.forecast import described
 from cluster.hosts.joining import NewHost, new_processes
-from cluster.hosts.presence import check_all_upgraded, check_supports_desired_state
+from cluster.hosts.presence import check_all_follow_roster
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
 from cluster.master.consensus.roster import Roster
@@ -137,14 +137,7 @@ def test_five_replicas_are_wished_for_once():
     assert change_replicas.proposal(config, wish.roster, view, LOADS).roster == wish.roster
 
 
-def test_releases_that_cannot_follow_a_wish_are_named():
-    _, _, view = cluster(4)
-    view.processes[1].release = "0.10.0"
-    check_supports_desired_state(view)
-    with pytest.raises(Rejected, match=r"master-1 runs release 0\.10\.0"):
-        check_all_upgraded(view, "abcd")
-    view.master = "master-1"
-    with pytest.raises(Rejected, match="upgrade it first"):
-        check_supports_desired_state(view)
+def test_a_disconnected_host_that_cannot_follow_a_wish_is_named():
+    check_all_follow_roster(cluster(4, lost="d")[2], "abcd")
     with pytest.raises(Rejected, match="slave-3 is disconnected"):
-        check_all_upgraded(cluster(4, lost="d")[2], "abc")
+        check_all_follow_roster(cluster(4, lost="d")[2], "abc")

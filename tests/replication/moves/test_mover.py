@@ -49,7 +49,6 @@ from quarkparsec.wire.moves import (
     MoveFailed,
     MoveId,
     MoveStage,
-    PoolClosed,
 )
 
 A, B, C = "slave-0", "slave-1", "slave-2"
@@ -116,7 +115,6 @@ def test_a_move_ends_when_the_topology_is_written() -> None:
     [
         (AwaitingCopy, A, CopyCaughtUp(SHARD, ID)),
         (AwaitingCopy, B, MoveFailed(SHARD, ID, "no")),
-        (AwaitingCopy, C, PoolClosed(SHARD, ID)),
         (AwaitingArrival, A, Arrived(SHARD, ID)),
         (AwaitingArrival, "slave-7", Arrived(SHARD, ID)),
     ],
@@ -223,7 +221,6 @@ def test_a_move_cannot_end_while_the_topology_is_written() -> None:
     assert scene.mover.step(10**9, Tick()) == []
     assert scene.hear(C, MoveFailed(SHARD, ID, "no")) == []
     assert scene.hear(C, Arrived(SHARD, ID)) == []
-    assert scene.hear(A, PoolClosed(SHARD, ID)) == []
     assert isinstance(scene.mover.state, WritingTopology)
 
 
@@ -276,7 +273,6 @@ def test_a_report_of_an_old_move_is_answered_by_its_end() -> None:
     scene = Scene()
     old = MoveId(6, 3)
     assert scene.hear(C, Arrived(SHARD, old)) == [SendOrder(C, EndMove(SHARD, old))]
-    assert scene.hear(A, PoolClosed(SHARD, old)) == [SendOrder(A, EndMove(SHARD, old))]
     assert scene.hear(C, MoveFailed(SHARD, old, "")) == []
 
 
@@ -284,7 +280,6 @@ def test_a_report_that_agrees_with_the_topology_needs_no_answer() -> None:
     scene = Scene(TOPOLOGY.moved(TO_C))
     old = MoveId(6, 3)
     assert scene.hear(C, Arrived(SHARD, old)) == []
-    assert scene.hear(A, PoolClosed(SHARD, old)) == []
 
 
 def test_a_drained_slaves_shards_go_to_the_slaves_with_the_fewest() -> None:

@@ -14,7 +14,7 @@ from quarkparsec.replication.moves.states import (
     SlaveUp,
 )
 from quarkparsec.root.topology import Move
-from quarkparsec.wire.moves import Arrived, CopyCaughtUp, EndMove, MoveStage, PoolClosed
+from quarkparsec.wire.moves import Arrived, CopyCaughtUp, EndMove, MoveStage
 from tests.replication.moves.topologies import on_hosts, placed
 
 SLAVES = on_hosts(1, 1, 1, 1, 1)
@@ -88,12 +88,11 @@ def test_a_copy_that_the_topology_has_overtaken_is_not_resumed(topology):
     assert [*movers.moves] == [1]
 
 
-@pytest.mark.parametrize(("sender", "kind"), [("a0", PoolClosed), ("d0", Arrived)])
-def test_a_cutover_that_the_last_master_has_begun_ends_at_once(sender, kind):
+def test_a_cutover_that_the_last_master_has_begun_ends_at_once():
     movers = Movers(2, TOPOLOGY)
     movers.resume(0, with_two().copies)
     move_id = connected(movers).moves[0].id
     assert SendOrder("a0", EndMove(0, move_id)) in movers.step(
-        0, Reported(sender, kind(0, move_id))
+        0, Reported("d0", Arrived(0, move_id))
     )
     assert [*movers.moves] == [1]

@@ -47,12 +47,11 @@ def test_a_shards_input_does_not_grow_with_the_legs_of_others(monkeypatch):
     assert input_of_shard_1(8) > input_of_shard_1(1) + 1_000
 
 
-def test_older_processes_get_all_legs_and_no_previews(monkeypatch):
+def test_a_follower_sends_previews_before_its_upgrade_too(monkeypatch):
     follower, blocks = chain_with(1, blocks=2)
     monkeypatch.setattr(RootMachine, "is_upgraded", False)
     assert follower.follow(blocks) is None
-    assert not sent_of(follower, OpenLane | Preview)
-    assert {len(order.given.legs) for order in sent_of(follower, Open)} == {4}
+    assert sent_of(follower, Preview)
 
 
 @pytest.mark.parametrize("copies", [0, 1, 2])

@@ -17,7 +17,7 @@ from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.envelope import NOTICE, Beat, Envelope, Message, encode_envelope
 from quarkparsec.wire.epoch import HasWork, Work
 from quarkparsec.wire.frames import frame
-from quarkparsec.wire.moves import Arrived, MoveId, PoolClosed
+from quarkparsec.wire.moves import Arrived, MoveId
 from quarkparsec.wire.operations import RemoveSlave, Reshard
 from quarkparsec.wire.root_queries import Follow, RootCommitted
 from quarkparsec.wire.session import Peer, Role
@@ -156,7 +156,7 @@ def test_a_slave_that_was_not_added_waits_at_the_master_and_changes_nothing(
     with new_slave_at(target, "master-0") as slave:
         slave.prove()
         shard, move = ShardId(0), MoveId(1, 1)
-        for said in (HasWork(shard, 1, Work.READY), PoolClosed(shard, move), Arrived(shard, move)):
+        for said in (HasWork(shard, 1, Work.READY), Arrived(shard, move)):
             slave.send(slave.session.send(encode_envelope(Envelope(NOTICE, said))))
         orders: list[Message] = [
             Reshard(2 * int(before["shardCount"], 16)),

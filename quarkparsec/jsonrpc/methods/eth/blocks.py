@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from functools import partial
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.codec.quantities import quantity
-from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.arguments.argument import Argument
 from quarkparsec.jsonrpc.arguments.block import (
@@ -71,8 +69,7 @@ async def get_block_receipts(
     if await is_long(node, block, TRANSACTION_JSON_BYTES, LOG_JSON_BYTES):
         return streamed_list(long_blocks.receipts(node, block, find_reasons))
     if is_large(block) and not node.is_development:
-        with suppress(InvalidInput):  # a slave of release 0.10.0
-            return await rendered_receipts(node, block, find_reasons)
+        return await rendered_receipts(node, block, find_reasons)
     return await whole_receipts(node, block, client)
 
 
