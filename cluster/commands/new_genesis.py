@@ -434,6 +434,12 @@ def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:
         fields["base_fee"] = hex(options["fixed_base_fee"] or first)
     if options["free_gas"]:
         fields["base_fee"] = "0x0"
+    if options["collect_base_fee"]:
+        fields["collect_base_fee"] = True
+    elif options["collect_base_fee"] is False:
+        fields.pop(
+            "collect_base_fee", None
+        )  # without the field, earlier releases can read the file
 
 
 def _choose_coinbase(
@@ -501,8 +507,9 @@ def _print_summary(
         f"hash {genesis.hash.hex()}"
     )
     is_lost = int.from_bytes(genesis.coinbase, "big") in _PLACEHOLDERS
+    fees = "Tips and base fees" if genesis.collect_base_fee else "Tips"
     click.echo(
-        f"Tips go to {_checksummed(genesis.coinbase)}{', whose key nobody has' if is_lost else coinbase_remark}"
+        f"{fees} go to {_checksummed(genesis.coinbase)}{', whose key nobody has' if is_lost else coinbase_remark}"
     )
     for line in (*_permission_lines(genesis), *_member_lines(genesis)):
         click.echo(line)

@@ -152,6 +152,11 @@ _fee_options: Final = together(
         type=_Price(),
         help="Base fee of every block, in wei or as 25gwei. 0 lets it move.",
     ),
+    _fee_option(
+        "--collect-base-fee/--no-collect-base-fee",
+        default=None,
+        help="Pay the base fee to the coinbase instead of burning it. Whoever owns the coinbase then sends for free.",
+    ),
 )
 
 

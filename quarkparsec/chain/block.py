@@ -259,9 +259,9 @@ class _SummaryTuple(NamedTuple):
     transaction_count: int
     log_count: int
     tips: Wei
-    """The fees above the base fee."""
+    """The fees that the coinbase has earned: those above the base fee, or all under the rule `collect_base_fee`."""
     burned: Wei
-    """The base fees, and balances that were deleted by SELFDESTRUCT."""
+    """The base fees unless they are collected, and balances that were deleted by SELFDESTRUCT."""
     created: tuple[Address, ...]
     """The contracts that were created in this epoch, in order."""
     sweep: bytes = SWEPT

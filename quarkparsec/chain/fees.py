@@ -7,6 +7,9 @@ The whole cluster has one *base fee*. If the rules give it a doubling time, it f
 shards (`load`). Otherwise it changes by at most an eighth with every block, so that the blocks of the fullest shard
 are half full on average (EIP-1559). The rules can also fix it, or say how low it may fall. By default that is 0.001
 gwei, so it rises in time if an idle chain is flooded. If a chain begins with a base fee of 0, gas is free forever.
+
+The base fee is burned, and the *tip*, which is the rest of the price, goes to the coinbase. Under the rule
+`collect_base_fee`, nothing is burned: the base fee is added to the tips, and is reported and credited with them.
 """
 
 from __future__ import annotations
@@ -93,6 +96,11 @@ def gas_after_refund(spent: int, refund: int, floor: int) -> Gas:
 def effective_gas_price(transaction: Priced, base_fee: Wei) -> Wei:
     """Return the price per gas that the sender pays (EIP-1559). The fee cap must cover `base_fee`."""
     return Wei(min(transaction.max_fee_per_gas, base_fee + transaction.max_priority_fee_per_gas))
+
+
+def burned_per_gas(base_fee: int, rules: ChainRules | None) -> Wei:
+    """Return how much of each unit of gas's price is burned in a block with `base_fee` that names `rules`."""
+    return Wei(0 if rules and rules.collect_base_fee else base_fee)
 
 
 def next_base_fee(parent_base_fee: Wei, gas_used: Gas, gas_limit: Gas) -> Wei:

@@ -25,7 +25,13 @@ from quarkparsec.chain.permissions import NOBODY
 from quarkparsec.chain.permissions import USUAL_PERMISSIONS as USUAL_PERMISSIONS
 from quarkparsec.chain.permissions import AllowList as AllowList
 from quarkparsec.chain.permissions import Permissions as Permissions
-from quarkparsec.chain.revisions import ADMINS_SEND, APPROVERS, DIRECT_MINTS, RESERVE_REFILLS
+from quarkparsec.chain.revisions import (
+    ADMINS_SEND,
+    APPROVERS,
+    COLLECTED_FEES,
+    DIRECT_MINTS,
+    RESERVE_REFILLS,
+)
 from quarkparsec.chain.revisions import CHECKED_PLACEMENT as CHECKED_PLACEMENT
 from quarkparsec.chain.revisions import CHILDREN_AT_HOME as CHILDREN_AT_HOME
 from quarkparsec.chain.revisions import FEE_RULES as FEE_RULES
@@ -77,6 +83,7 @@ _LATER_RULES: Final = {
     "direct_mints": DIRECT_MINTS,
     "children_at_home": CHILDREN_AT_HOME,
     "live_spreading": LIVE_SPREADING,
+    "collect_base_fee": COLLECTED_FEES,
 }
 """The rules without a position in the tuple, in the order of their encoding → the revision that introduced each."""
 
@@ -159,6 +166,9 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     live_spreading: bool = False
     """Whether the producer may begin to spread an existing contract (`live_spreading`)."""
+
+    collect_base_fee: bool = False
+    """Whether the coinbase gets the base fee, too. Otherwise that is burned (`fees`)."""
 
     members_since: Epoch = Epoch(0)
     """The first block with these members and this threshold."""
@@ -380,6 +390,7 @@ class RuleChange(NamedOnly, _ChangeTuple):
     direct_mints: bool | None = None
     children_at_home: bool | None = None
     live_spreading: bool | None = None
+    collect_base_fee: bool | None = None
 
     next_revision: int | None = None
     """The revision to which a chain with members switches."""

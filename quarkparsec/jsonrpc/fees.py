@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fees import burned_per_gas
 from quarkparsec.chain.load import FULL, record_of
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import quantity
@@ -112,7 +113,8 @@ def _entry_tip(block: RootBlock) -> int:
     summaries = [block.summaries[shard_id] for shard_id in block.participants]
     shards = [(summary.shard_header().gas_used, summary.tips) for summary in summaries]
     most = max([gas for gas, _ in shards], default=0)
-    return 1 + max([tips // gas for gas, tips in shards if 2 * gas > most], default=0)
+    collected = block.header.base_fee - burned_per_gas(block.header.base_fee, block.rules)
+    return 1 + max([tips // gas - collected for gas, tips in shards if 2 * gas > most], default=0)
 
 
 def _is_crowded(block: RootBlock) -> bool:

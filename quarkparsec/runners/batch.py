@@ -163,11 +163,12 @@ class Batches:
                 len(results), calls[len(results)][0] if calls[len(results) :] else None
             )
         executed, words, next_result = list[Executed](), dict[bytes, bytes](), iter(results)
+        burned = block.burned_per_gas
         for transaction, price, intrinsic, floor, is_call in self._checked:
             sender = transaction.sender
             if not is_call:
                 gas = Gas(max(intrinsic, floor))
-                done = Done(SUCCESS, gas, Wei(gas * (price - block.base_fee)), (), b"", None, None)
+                done = Done(SUCCESS, gas, Wei(gas * (price - burned)), (), b"", None, None)
                 journal.pay(
                     sender,
                     gas * price + transaction.value,
@@ -178,7 +179,7 @@ class Batches:
                 continue
             if (result := next(next_result, None)) is None:
                 break
-            done = done_of(result, transaction, floor, price - block.base_fee)
+            done = done_of(result, transaction, floor, price - burned)
             journal.pay(sender, done.gas_used * price, sender, 0)
             words.update(result.changed)
             executed.append((done, result.changed))
@@ -236,7 +237,7 @@ def special_targets(block: BlockContext) -> frozenset[Recipient | None]:
 
 
 def done_of(result: BatchResult, call: Transaction, floor_gas: int, tip: int) -> Done:
-    """Return the outcome of `call` from its `result` in a batch. `tip` is the priority fee per gas."""
+    """Return the outcome of `call` from its `result` in a batch. `tip` is what the coinbase gets per gas."""
     gas = gas_after_refund(call.gas_limit - result.gas_left, result.refund, floor_gas)
     callees = tuple(sorted(result.callees)) if len(result.callees) > 1 else result.callees
     error = result.error

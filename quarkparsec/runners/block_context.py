@@ -43,7 +43,7 @@ class BlockContext(NamedTuple):
     gas_limit: Gas
     """The gas limit of one shard's block."""
     base_fee: Wei
-    """The price of a unit of gas that is burned, in wei."""
+    """The lowest price of a unit of gas, in wei."""
     coinbase: Recipient
     prevrandao: Hash32
     """The epoch's seed."""
@@ -89,6 +89,14 @@ class BlockContext(NamedTuple):
 
     children_at_home: bool = False
     """Whether a factory's children get their home keys (chain/contract_keys.py)."""
+
+    collect_base_fee: bool = False
+    """Whether the coinbase gets the base fee with the tips (chain/fees.py)."""
+
+    @property
+    def burned_per_gas(self) -> Wei:
+        """The part of a transaction's gas price that is burned. The coinbase gets the rest."""
+        return Wei(0) if self.collect_base_fee else self.base_fee
 
     def creates_at_home(self, transaction: Transaction) -> bool:
         """Return whether the contracts that `transaction` creates get their own home keys, and not the shard key

@@ -29,7 +29,7 @@ class Done(Struct, frozen=True, gc=False):
     gas_used: Gas
     """The gas that is paid for: after refunds, and at least the floor of EIP-7623."""
     tip: Wei
-    """gas used × priority fee per gas. It isn't credited yet: lane 4 pays the coinbase once per epoch."""
+    """gas used × what the coinbase gets per gas. It isn't credited yet: lane 4 pays the coinbase once per epoch."""
     logs: tuple[Log, ...]
     output: bytes
     """What the outermost frame returned or reverted with. For a creation, the new code."""

@@ -54,9 +54,9 @@ class GasTerms(Struct, frozen=True, gc=False):
     floor_gas: Gas
     """The least gas that is paid for (EIP-7623); 0 in Cancun."""
     gas_price: Wei
-    """Base fee + tip, per gas."""
+    """Base fee + priority fee, per gas."""
     tip: Wei
-    """Priority fee per gas, for the coinbase."""
+    """What the coinbase gets per gas: the priority fee, and the base fee if the rules collect it."""
 
 
 def check(
@@ -152,7 +152,7 @@ def gas_terms(transaction: Transaction, block: BlockContext) -> GasTerms:
             f"insufficient gas for floor data gas cost: have {transaction.gas_limit}, want {floor}"
         )
     price = effective_gas_price(transaction, block.base_fee)
-    return GasTerms(intrinsic, floor, price, Wei(price - block.base_fee))
+    return GasTerms(intrinsic, floor, price, Wei(price - block.burned_per_gas))
 
 
 def _check_sender_code(journal: Journal, sender: Entry, block: BlockContext) -> None:

@@ -143,6 +143,7 @@ def test_the_number_of_upcoming_changes_is_limited():
         ("direct_mints", 5, True, False),
         ("children_at_home", 5, True, False),
         ("live_spreading", 6, True, False),
+        ("collect_base_fee", 7, True, False),
     ],
 )
 def test_a_later_rule_can_be_set_and_taken_back_from_its_revision_on(name, revision, value, none):

@@ -42,6 +42,7 @@ VALUES = {
     "direct_mints": True,
     "children_at_home": True,
     "live_spreading": True,
+    "collect_base_fee": True,
     "next_revision": 4,
 }
 """A value for each rule, other than its default."""

@@ -14,13 +14,13 @@ from quarkparsec.primitives.store import MemoryStore
 
 
 @contextmanager
-def audited_chain(shards):
+def audited_chain(shards, genesis=None):
     """As `start_chain`. The chain's `findings()` runs all its blocks again, and returns what is wrong."""
     with ExitStack() as stack:
         with mock.patch.object(
             DevChain, "__init__", autospec=True, side_effect=DevChain.__init__
         ) as made:
-            chain = stack.enter_context(start_chain(shards=shards))
+            chain = stack.enter_context(start_chain(shards=shards, genesis=genesis))
         chain.findings = partial(_findings, made.call_args.args[0])
         yield chain
 

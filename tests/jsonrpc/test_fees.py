@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import dataclasses
 from dataclasses import replace
 
 from quarkparsec.chain.load import FULL, LoadRecord
+from quarkparsec.chain.rules import ChainRules
 from quarkparsec.jsonrpc.fees import (
     SUGGESTION_S,
     TIP_MAX,
@@ -41,6 +43,20 @@ def test_the_suggestion_is_between_its_bounds() -> None:
     assert suggested_tip(crowded(0).roots) == TIP_MIN
     assert suggested_tip(crowded(TIP_MAX * 2).roots) == TIP_MAX
     assert suggested_tip(crowded(7 * GWEI).roots) == 7 * GWEI + 1
+
+
+def test_a_collected_base_fee_is_no_part_of_the_suggestion() -> None:
+    block = crowded(7 * GWEI).roots[-1]
+    base_fees = SHARD_GAS_LIMIT * block.header.base_fee
+    summaries = tuple(
+        summary._replace(tips=summary.tips + base_fees) for summary in block.summaries
+    )
+    rules = ChainRules(1, "osaka", SHARD_GAS_LIMIT, 21_000, bytes(20), collect_base_fee=True)
+    assert base_fees
+    assert (
+        suggested_tip([dataclasses.replace(block, summaries=summaries, rules=rules)])
+        == 7 * GWEI + 1
+    )
 
 
 def test_the_suggestion_is_the_60th_percentile_of_crowded_blocks() -> None:

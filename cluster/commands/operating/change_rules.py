@@ -82,6 +82,7 @@ _NAMES: Final = {
     "directMints": "a mint",
     "childrenAtHome": "a factory's children",
     "liveSpreading": "existing contracts",
+    "collectBaseFee": "paid base fees",
     "revision": "revision",
 }
 """The label of each rule in the preview, by the rule's name in JSON-RPC."""
@@ -94,6 +95,7 @@ _NEWER_FIELDS: Final = {
     "directMints": "direct_mints",
     "childrenAtHome": "children_at_home",
     "liveSpreading": "live_spreading",
+    "collectBaseFee": "collect_base_fee",
     "revision": "revision",
     "expires": "expires",
 }
@@ -104,6 +106,7 @@ _FLAG_WORDS: Final = {
     "directMints": ("runs its recipient's code", "only adds to a balance"),
     "childrenAtHome": ("get its key", "get their own keys"),
     "liveSpreading": ("stay as they are", "may be spread"),
+    "collectBaseFee": ("are burned", "go to the coinbase"),
 }
 """How the preview shows false and true for each boolean rule."""
 
@@ -226,7 +229,7 @@ def main(
             "nothing to change; give a new --gas-limit, --transaction-gas-limit, --fork, --coinbase, "
             "--code-size-limit, --producer, --owner, --approver, --threshold, --revision or --spread-contracts, "
             "members to add or remove, --sender-roles, --deployer-roles, --role-admins, --reserve-refills, "
-            "--direct-mints, --children-at-home or --live-spreading, "
+            "--direct-mints, --children-at-home, --live-spreading or --collect-base-fee, "
             "a --base-fee-doubling, --min-base-fee or --fixed-base-fee, or accounts to allow, revoke or deny"
         )
     with Rollback() as rollback:

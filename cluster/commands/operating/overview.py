@@ -62,6 +62,7 @@ _RULES: Final = {
     "directMints": "{} direct mints",
     "childrenAtHome": "{} children at home",
     "liveSpreading": "{} live spreading",
+    "collectBaseFee": "{} collection of the base fee",
     "revision": "revision {:,}",
 }
 """The format string of each rule, by its name in JSON-RPC."""
@@ -196,7 +197,8 @@ def _rule_rows(view: Findings) -> Iterator[tuple[str, str]]:
         RuleChange(Epoch(0), **USUAL_PERMISSIONS._asdict(), **fees, members=(), threshold=0)
     )
     has_blocks = view.epoch > 0
-    defaults |= {"reserveRefills": "0x0", "childrenAtHome": False, "liveSpreading": False}
+    defaults |= dict.fromkeys(("childrenAtHome", "liveSpreading", "collectBaseFee"), False)
+    defaults["reserveRefills"] = "0x0"
     defaults["directMints"] = has_blocks  # a new chain gets them with block 1
     yield (
         "rules",

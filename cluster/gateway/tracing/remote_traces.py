@@ -16,6 +16,7 @@ from msgspec.structs import replace
 from cluster.gateway.remote_calls import RemoteCalls
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.chain.fees import burned_per_gas
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.errors import Unavailable
@@ -137,7 +138,8 @@ class RemoteTraces:
             for shard_id in shards
         ):
             raise Unavailable(f"block {block.number} was replaced meanwhile")
-        return unpaid_tips(block.order, receipts, block.header.base_fee, parent.fees_pending)
+        burned = burned_per_gas(block.header.base_fee, block.rules)
+        return unpaid_tips(block.order, receipts, burned, parent.fees_pending)
 
     async def _ask(
         self,

@@ -133,6 +133,8 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """Whether the contracts that a call creates get their home keys."""
     live_spreading: bool = False
     """Whether the producer may spread an existing contract."""
+    collect_base_fee: bool = False
+    """Whether the coinbase gets the base fee, which is otherwise burned."""
 
     @property
     def empty_until(self) -> int:
@@ -169,6 +171,7 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
             threshold=self.threshold,
             children_at_home=self.children_at_home,
             live_spreading=self.live_spreading,
+            collect_base_fee=self.collect_base_fee,
             **{name: getattr(self.permissions, name) for name in Permissions.named_only},
         )
 

@@ -25,6 +25,8 @@ FIELDS: Final[Mapping[str, str]] = {
     "fixed_base_fee": "The base fee of every block after block 0, in wei per gas. If it is left out, the fee moves.",
     "coinbase": """The account that receives the tips of every epoch: at its home, or wherever it lives if it is a
         contract.""",
+    "collect_base_fee": """`true` [pays the base fee to the coinbase](../concepts/fees.md#collecting-the-base-fee),
+        too. If it is left out, the base fee is burned.""",
     "min_epoch_ms": """The minimum time between the beginnings of two epochs. A busy chain waits
         [somewhat longer](scheduling.md#the-pace-of-epochs). Below 500, ethers 5 can miss events.""",
     "heartbeat_ms": """How often an idle chain makes a block; 0 means never.""",

@@ -118,6 +118,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         spread_contracts=file.get("spread_contracts", read_flag, False),
         children_at_home=file.get("children_at_home", read_flag, False),
         live_spreading=file.get("live_spreading", read_flag, False),
+        collect_base_fee=file.get("collect_base_fee", read_flag, False),
         start_block=file.get("start_block", _read_count, 0),
         base_fee_doubling_s=file.get("base_fee_doubling_s", _read_count, 0),
         min_base_fee=file.get("min_base_fee", _read_count, 0),

@@ -59,6 +59,7 @@ _FLAGS: Final = (
     "direct_mints",
     "children_at_home",
     "live_spreading",
+    "collect_base_fee",
 )
 
 

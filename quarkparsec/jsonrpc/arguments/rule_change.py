@@ -45,6 +45,7 @@ _VALUES: Final = (
     "directMints",
     "childrenAtHome",
     "liveSpreading",
+    "collectBaseFee",
     "revision",
 )
 _FIELDS: Final = (*_VALUES, "atBlock", "dryRun", "expires", "signatures")
@@ -89,6 +90,7 @@ def parse_rule_change(value: object) -> WantedChange:
         direct_mints=optional(fields, "directMints", parse_bool),
         children_at_home=optional(fields, "childrenAtHome", parse_bool),
         live_spreading=optional(fields, "liveSpreading", parse_bool),
+        collect_base_fee=optional(fields, "collectBaseFee", parse_bool),
         next_revision=optional(fields, "revision", _parse_positive),
         expires=optional(fields, "expires", parse_expiry),
         signatures=optional(fields, "signatures", parse_signatures) or None,

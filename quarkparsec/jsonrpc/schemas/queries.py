@@ -74,6 +74,7 @@ _VALUES: Final = {
     "directMints": BOOLEAN,
     "childrenAtHome": BOOLEAN,
     "liveSpreading": BOOLEAN,
+    "collectBaseFee": BOOLEAN,
 }
 
 _KEYS: Final = {"producer": RECIPIENT, "owner": RECIPIENT}

@@ -54,6 +54,7 @@ def values_view(rules: ChainRules | RuleChange) -> dict[str, Any]:
         "directMints": rules.direct_mints,
         "childrenAtHome": rules.children_at_home,
         "liveSpreading": rules.live_spreading,
+        "collectBaseFee": rules.collect_base_fee,
         "revision": _number_view(rules.next_revision) if isinstance(rules, RuleChange) else None,
     }
     return {name: value for name, value in view.items() if value is not None}

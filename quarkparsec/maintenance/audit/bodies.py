@@ -13,6 +13,7 @@ from typing import Final
 
 from quarkparsec.chain.block import RootBlock, ShardBlock, ShardSummary, extra_data_of
 from quarkparsec.chain.block_order import outline_of
+from quarkparsec.chain.fees import burned_per_gas
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.impersonation import impersonated_in
 from quarkparsec.chain.live_spreading import step_for
@@ -129,7 +130,7 @@ class BodyAudit:
         self._check_commitments(transactions, receipts)
         if rules is not None and self._summary.outline != outline_of(block.serial_order, receipts):
             self._report("the order metadata in the root block doesn't match the body")
-        self._check_gas(transactions, receipts)
+        self._check_gas(transactions, receipts, burned_per_gas(self._header.base_fee, rules))
         for position, transaction in enumerate(transactions):
             self._check_transaction(transaction, TransactionPlace(epoch, position), rules)
 
@@ -156,13 +157,14 @@ class BodyAudit:
                 self._report(f"the {name} of the body doesn't match the block")
 
     def _check_gas(
-        self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt]
+        self, transactions: tuple[StoredTransaction, ...], receipts: list[Receipt], burned: Wei
     ) -> None:
-        """Check the receipts' running totals, and the block's gas used, tips and burned base fees."""
+        """Check the receipts' running totals, and the block's gas used, tips and burned base fees. `burned` is what
+        the block's rules burn per gas."""
         gas_used = tips = logs = 0
         for position, (stored, receipt) in enumerate(zip(transactions, receipts, strict=True)):
             gas_used += receipt.gas_used
-            tips += receipt.gas_used * (receipt.effective_gas_price - self._header.base_fee)
+            tips += receipt.gas_used * (receipt.effective_gas_price - burned)
             if receipt.cumulative_gas_used != gas_used or stored.logs_before != logs:
                 self._report(f"transaction {position} has a wrong cumulative gas or log index")
             logs += len(receipt.logs)
@@ -174,7 +176,7 @@ class BodyAudit:
             self._report(
                 f"the receipts pay {tips} in tips, but the summary says {self._summary.tips}"
             )
-        if self._summary.burned < gas_used * self._header.base_fee:
+        if self._summary.burned < gas_used * burned:
             self._report("less was burned than the base fees")
 
     def _check_transaction(

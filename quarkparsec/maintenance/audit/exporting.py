@@ -222,7 +222,13 @@ class Export:
         for name in ("denied_senders", "role_admins"):
             if accounts := getattr(rules, name):
                 fields[name] = list(map(data, sorted(accounts)))
-        flags = "sender_roles", "deployer_roles", "children_at_home", "live_spreading"
+        flags = (
+            "sender_roles",
+            "deployer_roles",
+            "children_at_home",
+            "live_spreading",
+            "collect_base_fee",
+        )
         fields |= {name: True for name in flags if getattr(rules, name)}
         # A development chain ignores the doubling time in its genesis file, but the new chain will apply it.
         if seconds := (self._genesis if self._genesis.development else rules).base_fee_doubling_s:

@@ -219,7 +219,7 @@ def _terms(call: CallMessage, block: BlockContext) -> GasTerms:
         if call.to is None:
             raise Rejected("EIP-7702 transaction cannot be used to create contract")
     price = effective_gas_price(call, block.base_fee)
-    return GasTerms(*_gas_of_data(call, block), price, Wei(price - block.base_fee))
+    return GasTerms(*_gas_of_data(call, block), price, Wei(price - block.burned_per_gas))
 
 
 def _gas_of_data(call: CallMessage, block: BlockContext) -> tuple[Gas, Gas]:

@@ -1,6 +1,6 @@
 """Executes a checked transaction in the EVM: buy gas, run, refund.
 
-The sender pays gas used × gas price. The base fee is burned. The tip is returned in `Done` but not credited yet:
+The sender pays gas used × gas price. The coinbase's part, the tip, is returned in `Done` but not credited yet:
 otherwise every transaction would write the coinbase's account, and none could run in parallel. Lane 4 pays the
 coinbase once per epoch.
 

@@ -101,7 +101,7 @@ def build_block(
         transaction_count=len(draft.entries),
         log_count=sum(receipts.log_counts),
         tips=Wei(draft.tips),
-        burned=Wei(draft.gas_used * context.base_fee + draft.journal.burned),
+        burned=Wei(draft.gas_used * context.burned_per_gas + draft.journal.burned),
         created=sealed.created,
         sweep=sealed.sweep,
         minted=Wei(draft.minted + draft.journal.minted),

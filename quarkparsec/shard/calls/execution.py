@@ -183,6 +183,7 @@ def block_of(
         # Block 0 records no rules, and a call on it must predict the behaviour of a new chain's first mint.
         direct_mints=rules.direct_mints or not environment.rules,
         children_at_home=rules.children_at_home,
+        collect_base_fee=rules.collect_base_fee,
         contract_keys=ContractKeys(deployers=chain.deployers, well_known=chain.well_known),
         is_development=chain.is_development,
     )

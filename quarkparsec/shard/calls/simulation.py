@@ -245,6 +245,7 @@ class _Simulation:
                 shard_count * (change.gas_limit or 0) or block.cluster_gas_limit
             ),
             coinbase=change.coinbase or block.coinbase,
+            collect_base_fee=change.values.get("collect_base_fee", block.collect_base_fee),
             history_since=block.history_since
             or (change.block if FEATURES[fork].has_history_contract else 0),
         )

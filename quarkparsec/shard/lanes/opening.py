@@ -117,6 +117,7 @@ def _context(
         reserve_refills=rules.reserve_refills,
         direct_mints=rules.direct_mints,
         children_at_home=rules.children_at_home,
+        collect_base_fee=rules.collect_base_fee,
         contract_keys=ContractKeys.of(genesis),
         is_development=genesis.development,
     )

@@ -35,6 +35,7 @@ VALUES = {
     "direct_mints": True,
     "children_at_home": True,
     "live_spreading": True,
+    "collect_base_fee": True,
     "next_revision": 4,
 }
 WHOLE = Proposal(b"\7" * 32, 3, RuleChange(9, expires=1_801_396_800, **VALUES))

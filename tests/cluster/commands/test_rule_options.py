@@ -16,7 +16,7 @@ pytestmark = pytest.mark.slow
 ANN, BOB = "0x" + "11" * 20, "0x" + "22" * 20
 FLAGS = f"""--gas-limit=40,000,000 --transaction-gas-limit=0x800000 --fork=Prague --code-size-limit=30_000
     --no-spread-contracts --no-children-at-home --coinbase={BOB} --base-fee-doubling=60 --min-base-fee=2gwei
-    --no-live-spreading
+    --no-live-spreading --collect-base-fee
     --fixed-base-fee=3gwei --allow-sender={ANN} --allow-deployer={ANN} --deny-sender={BOB} --owner={BOB}""".split()
 
 

@@ -226,6 +226,7 @@ def test_each_block_has_its_rules_and_the_changes_to_come(stub_door, stub) -> No
         "directMints": False,
         "childrenAtHome": False,
         "liveSpreading": False,
+        "collectBaseFee": False,
         "roleAdmins": [],
         "members": [],
         "threshold": "0x0",

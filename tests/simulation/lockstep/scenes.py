@@ -178,6 +178,14 @@ def _dealing():
     return patch("quarkparsec.root.epoch_plan.plan_legs", plan)
 
 
+@patch("quarkparsec.root.load.leg_plan.SUMMED_CALLS_MIN", SUMMED_CALLS_MIN)
+def send_all_scenes(producer):
+    """Let a new producer with other rules make the scenes' blocks."""
+    for name, some in _scenes(Clients()):
+        with _dealing() if name in _DEALT else nullcontext():
+            producer.send(some)
+
+
 @cache
 @patch("quarkparsec.root.load.leg_plan.SUMMED_CALLS_MIN", SUMMED_CALLS_MIN)
 def scenes():

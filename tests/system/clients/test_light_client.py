@@ -129,7 +129,13 @@ def test_it_follows_a_split_and_changes_of_rules_producers_and_members(toolbox, 
         for label in "ab":
             give_key(heir, label)
         receipts = [send(heir, to=BOB)]
-        approve(heir, "ab", f"--add-member=d={KEYS['d'].address}", "--remove-member=c")
+        approve(
+            heir,
+            "ab",
+            f"--add-member=d={KEYS['d'].address}",
+            "--remove-member=c",
+            "--collect-base-fee",
+        )
         receipts.append(create(heir, SPREAD_ADDRESS))
         until_finalized(heir)
         certified = check(toolbox, case_of(heir, receipts, [BOB], [[spread, 1]]))
