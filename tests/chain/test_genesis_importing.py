@@ -319,6 +319,69 @@ def test_besus_fixed_base_fee_stays_fixed():
     assert (free.base_fee, free.fixed_base_fee) == (0, 0)
 
 
+ZERO, BLACKHOLE = "0x" + "00" * 20, "0x01" + "00" * 19
+
+
+def rewards(time=0, **initial):
+    """The field of subnet-evm's reward manager."""
+    manager = {"blockTimestamp": time} | ({"initialRewardConfig": initial} if initial else {})
+    return {"rewardManagerConfig": manager}
+
+
+def upgraded(*upgrades):
+    return {"upgrades": {"precompileUpgrades": upgrades}}
+
+
+DISABLED = {"rewardManagerConfig": {"blockTimestamp": 5, "disable": True}}
+VALIDATORS = {"allowFeeRecipients": True}
+
+
+@pytest.mark.parametrize(
+    ("config", "payee", "words"),
+    [
+        (rewards(rewardAddress=USER), USER, ""),
+        (rewards(rewardAddress=USER, allowFeeRecipients=False) | VALIDATORS, USER, ""),
+        (rewards(rewardAddress=ZERO, **VALIDATORS), OPERATOR, ""),
+        (rewards() | VALIDATORS, OPERATOR, ""),
+        (VALIDATORS, OPERATOR, ""),
+        (rewards(), None, ""),
+        ({"allowFeeRecipients": False}, None, ""),
+        (rewards(rewardAddress=BLACKHOLE), None, ""),
+        (rewards(rewardAddress=ZERO) | VALIDATORS, None, ""),
+        (
+            {"rewardManagerConfig": {"blockTimestamp": 0, "initialRewardConfig": {}}} | VALIDATORS,
+            None,
+            "",
+        ),
+        (rewards(None, rewardAddress=USER), None, "has no blockTimestamp"),
+        (rewards(None, rewardAddress=USER) | VALIDATORS, OPERATOR, "has no blockTimestamp"),
+        (rewards(1, rewardAddress=USER), USER, "instead of time 1"),
+        (upgraded(rewards(9, rewardAddress=USER)), USER, "instead of time 9"),
+        (rewards(rewardAddress=USER) | upgraded(DISABLED), None, "instead of time 5"),
+        (rewards(rewardAddress=USER) | upgraded(DISABLED) | VALIDATORS, OPERATOR, "time 5"),
+        (rewards() | upgraded(DISABLED, rewards(9, rewardAddress=USER)), USER, "time 9"),
+        (rewards(rewardAddress=USER, **VALIDATORS), None, "refuses allowFeeRecipients together"),
+        (rewards(rewardAddress="<TREASURY>"), None, "rewardaddress"),
+        ({"rewardManagerConfig": 5}, None, "expected an object"),
+        ({"allowFeeRecipients": [1]}, None, "unclear who gets the fees"),
+    ],
+)
+def test_a_subnets_fees_go_where_they_went_unless_its_file_is_run_as_it_is(config, payee, words):
+    top = {"coinbase": OPERATOR}
+    genesis, warnings = with_config(top=top, **config)
+    assert genesis.collect_base_fee == bool(payee)
+    assert f"0x{genesis.coinbase.hex()}" == (payee or OPERATOR)
+    others = [warning for warning in warnings if "direct the fees" not in warning]
+    assert [words in warning for warning in others] == [True] * bool(words)
+    as_it_is, warnings = with_config(is_base=False, top=top, **config)
+    assert as_it_is.digest == with_config(is_base=False, top=top)[0].digest
+    assert any("pays all fees to" in warning for warning in warnings) == bool(payee)
+
+
+def test_the_blackhole_does_not_collect_the_validators_fees():
+    assert with_config(top={"coinbase": BLACKHOLE}, **VALIDATORS)[0].coinbase == bytes(20)
+
+
 def test_a_subnet_keeps_its_price_and_its_lists():
     genesis, warnings = with_config(
         feeConfig={"gasLimit": 8_000_000, "minBaseFee": 25 * 10**9},

@@ -9,6 +9,7 @@ format_2          upgrades a file of data format 2
 importing         detects the formats of other nodes: `ethereum`, `subnet` and `quarkchain` translate them into ours
 translation       the draft of a translated file, and the report for the user
 subnet_roles      the allow-lists and the minter of subnet-evm
+subnet_rewards    who gets the fees in subnet-evm
 system_contracts  Ethereum's system contracts, which other nodes' files have
 """
 

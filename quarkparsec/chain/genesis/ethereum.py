@@ -15,6 +15,7 @@ from typing import Final
 from quarkparsec.chain.fork import FORKS, PRECOMPILES
 from quarkparsec.chain.genesis.accounts import Entries
 from quarkparsec.chain.genesis.subnet import is_subnet, managed_gas_limit, take_subnet
+from quarkparsec.chain.genesis.subnet_rewards import take_rewards
 from quarkparsec.chain.genesis.translation import Translation, in_lower_case
 from quarkparsec.chain.genesis.values import (
     Fields,
@@ -53,7 +54,9 @@ _USED: Final = frozenset(
     }
 )
 """The top-level fields that the translation handles, in lower case."""
-_USED_OF_CONFIG: Final = frozenset({"chainid", "zerobasefee", "contractsizelimit", "comment"})
+_USED_OF_CONFIG: Final = frozenset(
+    {"chainid", "zerobasefee", "contractsizelimit", "allowfeerecipients", "comment"}
+)
 _EARLIER_FORKS: Final = (
     *(
         "homestead",
@@ -88,8 +91,7 @@ _INSTEAD: Final = {
     "isquorum": "there are no private transactions, so whoever can read the chain sees all of them",
     "gaspriceenabled|enablegaspriceblock": "only the base fee decides whether gas is free",
     "feemanagerconfig": "no account can change the fees; the operator does, with `change-rules`",
-    "rewardmanagerconfig": "no account can direct the fees; base fees are burned, and tips go to the coinbase",
-    "allowfeerecipients": "base fees are burned, and tips go to the coinbase",
+    "rewardmanagerconfig": "no account can direct the fees; the operator does, with `change-rules`",
     "contractnativeminterconfig": "it lets nobody mint, and its initialMint isn't paid",
     "stateupgrades": "no account gets its balanceChange, code or storage; put those into alloc",
     "qip714block|.*permission.*|.*(allow|deny|block|white|black)list.*": "it bars nobody from sending or deploying",
@@ -120,6 +122,7 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     entries = draft.read_alloc(top.inner("alloc"), partial(_read_short_address, draft))
     used |= _take_prices(top, config, entries, draft)
     _take_coinbase(top, "coinbase", draft)
+    take_rewards(config, draft)
     draft.leave_out(
         "the rest of upgrades" if name == "upgrades" and draft.is_base else name
         for name in written.entries

@@ -299,6 +299,20 @@ def test_contracts_may_spread_unless_a_flag_forbids_it(tmp_path):
         assert run(tmp_path / name, *FUNDED, *flags)[2].rules.live_spreading == (not flags)
 
 
+@pytest.mark.parametrize(("flags", "collects"), [((), True), (("--no-collect-base-fee",), False)])
+def test_a_subnets_reward_address_collects_the_base_fee_unless_that_is_refused(
+    tmp_path, flags, collects
+):
+    treasury = "0x" + "77" * 20
+    manager = {"blockTimestamp": 0, "initialRewardConfig": {"rewardAddress": treasury}}
+    (base := tmp_path / "base.json").write_text(
+        json.dumps({"config": {"rewardManagerConfig": manager}})
+    )
+    _, said, genesis = run(tmp_path, *FUNDED, "--base", str(base), *flags)
+    assert genesis.collect_base_fee == collects
+    assert f"{'Tips and base fees' if collects else 'Tips'} go to {treasury}" in said
+
+
 def test_a_chain_with_same_key_gets_no_live_spreading(tmp_path):
     (tmp_path / "base.json").write_bytes(text(contract_calls="same_key"))
     base = "--base", str(tmp_path / "base.json")
