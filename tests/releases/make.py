@@ -1,7 +1,9 @@
 """Writes the stored chains of this commit, with their answers: a stopped chain, a backup of it, a development chain,
 a chain with members, and a chain in the middle of spreading a contract, with its backups.
 
-    PYTHONPATH=scripts python -m tests.releases.make [FOLDER]
+    PYTHONPATH=scripts python -m tests.releases.make [--small] [FOLDER]
+
+With --small, it writes only one short chain with the latest rules, for a data format that isn't released yet.
 
 The first chain has blocks whose shards interleave, calls with several transactions, spread contracts, a
 factory's children at their homes, a split, a base fee that follows time, and changes of rules, also one to come.
@@ -48,7 +50,12 @@ PORT = 19_460
 TRANSACTIONS = 30
 BUSY_TRANSACTIONS = 120
 """Enough for blocks whose calls run by sums."""
-HOLDING = {"fork": "osaka", "gasLimit": hex(20_000_000), "coinbase": "0x" + "c5" * 20}
+HOLDING = {
+    "fork": "osaka",
+    "gasLimit": hex(20_000_000),
+    "coinbase": "0x" + "c5" * 20,
+    "collectBaseFee": True,
+}
 UPCOMING = {
     "gasLimit": hex(25_000_000),
     "coinbase": "0x" + "c6" * 20,
@@ -251,6 +258,19 @@ def development_answers(cluster, commit):
     }
 
 
+def small_answers(cluster, commit):
+    """Let a chain change its rules and split. Returns what it says, also about its coinbase's fees."""
+    operator, load = Operator(cluster), Load(cluster.url, 0)
+    load.set_up()
+    operator.request("admin_changeRules", HOLDING)
+    operator.request("admin_reshard", 4)
+    load.send(TRANSACTIONS)
+    last = max((receipt["blockNumber"] for receipt in load.settle()), key=partial(int, base=16))
+    operator.wait_until_swept()
+    asked = [("qp_getRules", [last]), ("trace_replayBlockTransactions", [last, ["stateDiff"]])]
+    return answers(cluster, commit, asked, is_interleaved=False)
+
+
 def spreading_answers(cluster, commit, tokens):
     """Return what a chain says whose master has paused in the middle of spreading the last of `tokens`."""
     for token in tokens:
@@ -319,8 +339,11 @@ def pack(path, folder, said, *members):
     sys.stdout.write(f"{path}\n")
 
 
-def main(target):
+def main(target, *, is_small):
     commit = subprocess.check_output(["git", "rev-parse", "HEAD"], cwd=ROOT, text=True).strip()
+    if is_small:
+        write_chain(target / f"{commit[:7]}.tar.xz", commit, small_answers, devnet_with)
+        return
     with tempfile.TemporaryDirectory() as scratch:
         folder = Path(scratch)
         genesis = write_genesis(folder / "genesis.json")
@@ -354,4 +377,5 @@ def write_chain(path, commit, answers_of, flags_in):
 
 
 if __name__ == "__main__":
-    main(Path(sys.argv[1]) if sys.argv[1:] else FOLDER)
+    folders = [Path(argument) for argument in sys.argv[1:] if argument != "--small"]
+    main(folders[0] if folders else FOLDER, is_small="--small" in sys.argv)

@@ -92,6 +92,7 @@ The archives, each with its data format and its contents:
                                   every block, which need the deltas of saved tries
     877cefe-spreading-backup      a backup of that chain
     877cefe-spreading-continuous  its continuous backup, in plain files
+    1d42f0a          13   a short chain with revision 7, which begins to collect its base fee, and splits
 """
 
 import json

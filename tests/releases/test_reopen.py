@@ -160,9 +160,8 @@ def source_of(then, folder):
 def check_that_both_timelines_are_restored(source, then, last, folder):
     """A restore from the release's full backup goes through its blocks, and on to the block `last` of this one."""
     both = "--timeline", 2, "--full-backup", then["continuous"]["full"]
-    # No member has certified the new blocks, because a backup has no keys.
-    forced = ["--force"] if "receipts" in then else []
-    script("restore", *source, *both, *forced, "--data-dir", folder)
+    # A backup has no keys, so the restored cluster hasn't signed its new blocks.
+    script("restore", *source, *both, "--force", "--data-dir", folder)
     with closing(LevelDBStore(folder / "master-0")) as rows:
         assert data(RootStore(rows).require(int(last["number"], 16)).hash) == last["hash"]
 
