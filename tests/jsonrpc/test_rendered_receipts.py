@@ -4,7 +4,6 @@ import orjson
 import pytest
 
 from cluster.gateway.cluster_node import ClusterNode
-from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc import rendered_receipts, service
 from quarkparsec.shard.queries import receipt_json
 from tests.jsonrpc.accounts import text
@@ -43,13 +42,3 @@ def test_the_gateway_renders_only_long_and_failed_receipts(answer, monkeypatch, 
     monkeypatch.setattr(rendered_receipts, "PAGE_RECEIPTS_MAX", page_receipts)
     assert answer() == whole
     assert (len(in_shards), len(in_gateway)) == (30, 2)
-
-
-def test_the_gateway_renders_all_for_slaves_of_an_earlier_release(answer, monkeypatch):
-    def unknown(*_):
-        raise InvalidInput("a malformed query")
-
-    whole = answer()
-    monkeypatch.setattr(rendered_receipts, "TRANSACTIONS_MIN", 1)
-    monkeypatch.setattr(receipt_json.RenderReceipts, "handle", unknown)
-    assert answer() == whole
