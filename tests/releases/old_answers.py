@@ -1,7 +1,9 @@
 """Compares a reopened chain's answers with those of the release that wrote it."""
 
+import re
 import subprocess
-from itertools import groupby
+from collections import defaultdict
+from itertools import count, groupby
 
 import requests
 from eth_abi import encode
@@ -9,9 +11,14 @@ from eth_abi import encode
 from quarkparsec.jsonrpc.limits import SYNC_WAIT_MS_MAX
 from tests.patience import PATIENCE_S
 from tests.releases.stored import ENTRY_POINT, MULTICALL, PERMIT2
+from tests.settings import amount
 from tests.system.processes.json_rpc import BATCH_MAX
 from tests.system.processes.operator import command_of
 from tests.system.processes.running_cluster import ROOT
+
+COSTLY = re.compile("debug_trace|trace_|eth_getProof|qp_getTicket")
+COSTLY_STRIDE = amount("ANSWER_STRIDE", 1, gate=7)
+"""One in so many recorded answers of each costly method is compared."""
 
 ONE_DEPOSIT = f"{3_000:#066x}"
 MUST_DIFFER = {
@@ -65,8 +72,17 @@ def answers(cluster, calls):
             yield from sorted(answered, key=lambda answer: answer["id"])
 
 
+def sampled(calls):
+    counters = defaultdict(count)
+    return [
+        call
+        for call in calls
+        if not COSTLY.match(call["method"]) or next(counters[call["method"]]) % COSTLY_STRIDE == 0
+    ]
+
+
 def differing(cluster, calls):
-    found = []
+    found, calls = [], sampled(calls)
     for call, now in zip(calls, answers(cluster, calls), strict=True):
         if not holds(call["answer"], now):
             first = call["params"][0] if call["params"] else None

@@ -67,7 +67,7 @@ def test_the_gate_has_real_processes_for_every_promise_of_the_readme():
 
 def test_the_gate_reopens_the_chains_of_the_last_release():
     for name in ("releases/test_reopen.py", "releases/test_members.py"):
-        assert last_release()[:7] in gate.pieces_of(name)
+        assert {piece[:7] for piece in gate.pieces_of(name)} == {last_release()[:7]}
 
 
 def test_the_gate_upgrades_the_last_release():
