@@ -56,6 +56,7 @@ class Scene:
     permissions: Permissions = USUAL_PERMISSIONS
     state: DictState = field(default_factory=DictState)
     stale: StaleCopies | None = None
+    collect_base_fee: bool = False
 
     def __post_init__(self) -> None:
         self.state.put(SENDER, ETHER)
@@ -82,6 +83,7 @@ class Scene:
             self.any_key,
             self.everywhere,
             permissions=self.permissions,
+            collect_base_fee=self.collect_base_fee,
         )
 
     def contract(self, at: Recipient, code: bytes, **rest: Any) -> Recipient:

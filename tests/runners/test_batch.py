@@ -76,6 +76,7 @@ def random_scene(dice):
         scene.state.put(user, dice.choice((ETHER, ETHER, 30_000_000)))
     if dice.random() < 0.3:
         scene.journal.allow_caching_spread_slots()
+    scene.collect_base_fee = dice.random() < 0.5
     return scene
 
 
