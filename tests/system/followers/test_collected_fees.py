@@ -7,7 +7,6 @@ import pytest
 from cluster.commands.auditing.command import main as audit
 from cluster.commands.backups.backup import main as backup
 from cluster.commands.operating.change_rules import main as change_rules
-from cluster.commands.operating.status import main as status
 from tests.cluster.commands.backups.restoring import restored, run
 from tests.conformance.blocks.load import Load
 from tests.system.followers.clusters import (
@@ -71,7 +70,8 @@ def test_every_copy_of_a_chain_agrees_with_the_collected_fees(tmp_path):
         assert "are burned → go to the coinbase" in said
         first, (supply, earned) = head_of(producer) + 1, money_of(producer)
         pay_at(producer)
-        assert "collection of the base fee" in " ".join(run(status, *here).split())
+        _, said = operator.run_script("status")  # a new cluster's first report may lack processes
+        assert "collection of the base fee" in " ".join(said.split())
         operator.request("admin_reshard", 4)
         load.send(BUSY_TRANSACTIONS)
         load.settle()
