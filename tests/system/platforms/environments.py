@@ -10,13 +10,20 @@ import sys
 from pathlib import Path
 
 from environment import CONSTRAINTS, KEEP, RANGE, canonical, pinned, requirements_of, versions_in
+from packaging.requirements import Requirement
 
 VERSIONS = Path(__file__).parent / "versions"
 
 
-def lower_bounds():
-    """By package, for those that have a range in setup.cfg."""
-    found = map(RANGE.match, requirements_of(()))
+def lower_bounds(machine=None):
+    """By package, for those that have a range in setup.cfg. Of several ranges, that counts whose marker holds for
+    `machine`, or else for this one."""
+
+    def applies(line):
+        marker = Requirement(line).marker
+        return marker is None or marker.evaluate(machine)
+
+    found = map(RANGE.match, sorted(requirements_of(()), key=applies))
     return {canonical(each[1]): each[2] for each in found if each}
 
 

@@ -64,6 +64,17 @@ def test_every_range_begins_with_a_lower_bound_that_gets_tested() -> None:
         assert [each.operator for each in Requirement(line).specifier] == ["=="], line
 
 
+@pytest.mark.parametrize(("machine", "oldest"), [(X86, "0.45"), (ARM, "0.48"), (MAC, "0.48")])
+def test_only_arm_needs_an_llvm_that_asks_before_it_uses_sve(
+    machine: tuple[str, str], oldest: str
+) -> None:
+    there = {"sys_platform": machine[0], "platform_machine": machine[1]}
+    ranges = [Requirement(line) for line in LINES if line.startswith("llvmlite")]
+    chosen = [pin(line) for line in ranges if line.marker and line.marker.evaluate(there)]
+    assert chosen == [f"llvmlite>={oldest}"]
+    assert lower_bounds(there)["llvmlite"] == oldest
+
+
 def test_the_classifiers_name_the_pythons_that_the_scripts_accept() -> None:
     parser = configparser.ConfigParser(interpolation=None)
     parser.read(ROOT / "setup.cfg")
