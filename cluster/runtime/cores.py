@@ -33,6 +33,15 @@ class Quota(NamedTuple):
     cores: float
     folder: Path
 
+    @property
+    def id(self) -> int:
+        """A number that only processes under this quota share: the cgroup's inode. Its path differs between
+        containers, and may be the same for different cgroups."""
+        try:
+            return self.folder.stat().st_ino
+        except OSError:
+            return os.getpid()
+
     def used_s(self) -> float | None:
         """Return the CPU time that the cgroup's processes have used, or None if it isn't accounted there."""
         with suppress(OSError, ValueError, KeyError):
@@ -122,11 +131,12 @@ class CoreMeter:
         last, now = self._last, _read(self._quotas)
         self._last, took_s = now, max(now.wall_s - last.wall_s, 1e-3)
         left = [
-            quota.cores - (after - before) / took_s
+            (quota.cores - (after - before) / took_s, quota.id)
             for quota, before, after in zip(self._quotas, last.used_s, now.used_s, strict=True)
         ]
-        idle = min([(now.idle_s - last.idle_s) / took_s, *left])
-        return CoreUse((now.own_s - last.own_s) / took_s, max(0.0, idle))
+        unused = max(0.0, (now.idle_s - last.idle_s) / took_s)
+        idle, quota_id = min([(unused, 0), *left])
+        return CoreUse((now.own_s - last.own_s) / took_s, max(0.0, idle), unused, quota_id)
 
 
 def _read(limits: list[Quota]) -> _Reading:

@@ -132,6 +132,10 @@ class CoreUse(Struct, frozen=True, array_like=True):
     """By the slave's process."""
     idle: float
     """By nobody, of those that it may use."""
+    unused: float | None = None
+    """By nobody, of those on which it may run, whatever its quotas allow. None from a slave of release 0.11.0."""
+    quota: int = 0
+    """Identifies, within the host, the cgroup whose quota leaves it only `idle`; 0 if none does."""
 
 
 class Census(Struct, frozen=True, array_like=True):

@@ -319,5 +319,13 @@ class Cores:
         return sum(map(self._on_host, topology.hosts()))
 
     def _on_host(self, slaves: tuple[str, ...]) -> float:
+        """Return the cores that the `slaves` of one host use, plus the idle ones that their quotas let them have.
+
+        Slaves under one quota share its rest. Their reports are of different moments, so the least one counts.
+        """
         uses = [self._uses[slave] for slave in slaves if slave in self._uses]
-        return sum(use.own for use in uses) + min((use.idle for use in uses), default=0)
+        unused = min((use.idle if use.unused is None else use.unused for use in uses), default=0)
+        left: dict[int, float] = {}
+        for use in uses:
+            left[use.quota] = min(use.idle, left.get(use.quota, use.idle))
+        return sum(use.own for use in uses) + min(unused, sum(left.values()))

@@ -39,3 +39,5 @@ def test_idle_cores(allowed, quota, file, idle, tmp_path, monkeypatch):
     clock.now_s += 2
     use = meter.read()
     assert (use.own, use.idle) == (1, pytest.approx(idle))
+    assert use.unused == pytest.approx(len(allowed) - 1.5)
+    assert use.quota == (tmp_path.stat().st_ino if quota else 0)
