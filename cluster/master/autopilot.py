@@ -116,11 +116,13 @@ class MasterAutopilot:
             self._why_no_split(),
             allows_sums(machine.head.revision, any_key=self._genesis.contract_calls == "any_key"),
             () if movers.is_draining else [move.change for move in movers.moves.values()],
+            movers.delay(now_ms()) or self._splits.delay or self._spreading.delay,
         )
         if step := self._autopilot.poll(now_ms(), int(time.time()), situation):
             log.info("the autopilot will %s, because %s", step.action, step.reason)
             self._start(step, self._carry_out(step))
         self._keep_reconciling()
+        self._splits.tick()
         self._spreading.tick(status.full_slaves, has_backlog=self._autopilot.has_backlog)
 
     async def give_way(self, order: MoveShard | RemoveSlave | Reshard) -> None:
@@ -240,7 +242,7 @@ class MasterAutopilot:
         await asyncio.sleep(after_ms / 1000)
         logged_error = ""
         while True:
-            pause_ms = REPORT_MS
+            pause_ms, due = REPORT_MS, None
             try:
                 control = await self._control_plane.read()
                 situation = self._situation and self._situation._replace(
@@ -252,6 +254,10 @@ class MasterAutopilot:
                     await self._change_control_plane(*due)
                     pause_ms, logged_error = CHANGE_PAUSE_MS, ""
             except (QuarkparsecError, OSError) as error:
+                if due:
+                    self._autopilot.refused_control_plane(now_ms(), due[0])
+                else:
+                    self._autopilot.lost_control_plane()
                 if logged_error != (logged_error := str(error)):
                     log.info("can't update the masters and etcd members, will retry: %s", error)
             await asyncio.sleep(pause_ms / 1000)

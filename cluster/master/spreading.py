@@ -6,6 +6,7 @@ import logging
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
+from cluster.limits import REQUESTED_BLOCK_MS, SLOW_BLOCK_MS
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.live_spreading import Spreading, Stage
@@ -19,6 +20,8 @@ from quarkparsec.wire.operations import ExemptContract, SpreadContract
 
 LOGGED_PERCENT: Final = 10
 """The log gets a line whenever a stage has advanced by so much."""
+
+_NO_BLOCK: Final = "no block has begun that"
 
 log = logging.getLogger("spreading")
 
@@ -43,6 +46,17 @@ class MasterSpreading:
         self._begun = (before.contract, before.reason) if before else (b"", "")
         """The last contract that was chosen, and why."""
         self._progress: Spreading | None = None
+        self._requested_ms = 0
+
+    @property
+    def delay(self) -> str | None:
+        """What a requested spreading waits for, if its first step has waited unusually long."""
+        wanted = self._spreader.wanted
+        if wanted is None or now_ms() < self._requested_ms + SLOW_BLOCK_MS:
+            return None
+        return (
+            f"{data(wanted.contract)} isn't being spread yet: {self._why_blocked() or _NO_BLOCK}"
+        )
 
     @property
     def view(self) -> SpreadingView:
@@ -61,6 +75,8 @@ class MasterSpreading:
         if full_slaves != self._spreader.full_slaves:
             note = self._spreader.note_full_slaves
             self._driver.run(lambda: machine.request(now_ms(), note, full_slaves))
+        if self._spreader.wanted and now_ms() >= self._requested_ms + REQUESTED_BLOCK_MS:
+            self._give_up(self._spreader.wanted)
         if not self._is_allowed:
             policy.chosen.clear()
         if not self._is_allowed or machine.head.spreading_under_way or self._spreader.wanted:
@@ -99,8 +115,8 @@ class MasterSpreading:
             )
             return
         machine.role.check_produces()
-        if not machine.head.spreading_under_way:
-            self._check_can_begin()
+        if not machine.head.spreading_under_way and (reason := self._why_blocked()):
+            raise Rejected(reason)
         self._begin(Address(order.contract, order.shard_key), "an operator has asked for it")
         await self._until(lambda: spreader.wanted is None)
         progress = self._progress or machine.head.spreading
@@ -113,14 +129,21 @@ class MasterSpreading:
                 f"the chain has changed meanwhile, and no block has begun to spread {data(order.contract)}"
             )
 
-    def _check_can_begin(self) -> None:
-        """Raise Rejected if an operator would have to wait for the first step."""
+    def _why_blocked(self) -> str | None:
+        """Return why no block can take the first step now, or None."""
         if away := self._machine.shards.away:
-            raise Rejected(f"spreading needs all shards, but shard {away[0]} is unavailable")
+            return f"spreading needs all shards, but shard {away[0]} is unavailable"
         if full := self._spreader.full_slaves:
-            raise Rejected(
-                f"spreading needs free space on all disks, but that of {full[0]} is full"
-            )
+            return f"spreading needs free space on all disks, but that of {full[0]} is full"
+        return None
+
+    def _give_up(self, wanted: Spreading) -> None:
+        """Withdraw the overdue request `wanted`, and the policy's other choices, which are as old."""
+        self._driver.run(lambda: self._machine.request(now_ms(), self._spreader.withdraw))
+        if self._spreader.wanted is None:
+            self._policy.chosen.clear()
+            reason = self._why_blocked() or _NO_BLOCK
+            log.warning("%s won't be spread now: %s", data(wanted.contract), reason)
 
     def _begin(self, contract: Address, reason: str) -> None:
         machine, was_wanted = self._machine, self._spreader.wanted
@@ -128,7 +151,7 @@ class MasterSpreading:
             lambda: machine.request(now_ms(), self._spreader.want, machine.head, contract)
         )
         if self._spreader.wanted is not was_wanted:
-            self._begun = contract.recipient, reason
+            self._begun, self._requested_ms = (contract.recipient, reason), now_ms()
             log.info(
                 "%s will be spread over all shards, because %s", data(contract.recipient), reason
             )

@@ -1,6 +1,7 @@
 """The master's part in spreading an existing contract (`chain.live_spreading`): the step of each epoch.
 
-A request lives in memory until a block has taken its first step. From then on, the root chain has the progress.
+A request lives in memory until a block has taken its first step, or until it is withdrawn. From that step on, the root
+chain has the progress.
 """
 
 from __future__ import annotations
@@ -66,6 +67,8 @@ class Spreader:
         self.wanted: Spreading | None = None
         """A requested spreading that no block has begun yet. It begins with the next epoch in which all shards are
         present."""
+        self._is_beginning = False
+        """Whether an open round has the first step of `wanted`."""
         self.full_slaves: Sequence[str] = []
         """The slaves whose disks are full. They refuse transactions, and spreading must not use up their reserves
         either."""
@@ -135,6 +138,11 @@ class Spreader:
             )
         self.wanted = Spreading(*contract)
 
+    def withdraw(self) -> None:
+        """Forget the requested spreading, unless an open round may still begin it."""
+        if not self._is_beginning:
+            self.wanted = None
+
     def can_go_on(self, head: RootBlock, shards: ShardTracker) -> bool:
         """Return whether a spreading is requested or under way, and can advance now: no slave's disk is full, and the
         shards that it needs have joined. Copying needs all shards, and clearing only the contract's own."""
@@ -154,14 +162,20 @@ class Spreader:
         """
         progress = head.spreading_under_way
         if has_room and self.can_go_on(head, shards) and (progress := progress or self.wanted):
+            self._is_beginning = progress is self.wanted
             return progress._replace(quota=self._quota(head, progress))
         is_present = progress is not None and shards[progress.shard(head.shard_count)].joined
         return progress._replace(quota=0) if progress and is_present else None
+
+    def aborted(self) -> None:
+        """Record that the open round has failed."""
+        self._is_beginning = False
 
     def committed(self, now_ms: int, block: RootBlock) -> None:
         """Record the timing of the new root `block`, for the next quota. Drop the pending request if `block` has
         begun a spreading, or its rules forbid one."""
         self._interval_ms, self._committed_ms = now_ms - (self._committed_ms or now_ms), now_ms
+        self._is_beginning = False
         if block.header.gas_used or self._busy_ms is None:
             self._busy_ms = now_ms
         if block.spreading or self.why_forbidden(block):

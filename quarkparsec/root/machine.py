@@ -255,6 +255,10 @@ class RootMachine:
         self.role.check_produces()
         return self.request(now_ms, self._rearrangement.reshard, self._head, shard_count)
 
+    def withdraw_split(self, now_ms: int) -> list[Effect]:
+        """Take `reshard` back, unless it is too late. Afterwards, `splits` tells which."""
+        return self.request(now_ms, self._rearrangement.withdraw_split)
+
     def check_change(self, change: RuleChange) -> Outlook:
         """Validate the rule `change` without recording it, and return a forecast of its effect. Raises Rejected."""
         now, time_ms = self._state, self.clock.time_ms(self._now_ms)

@@ -3,7 +3,7 @@
 There is one change at a time: no shard moves while the shards are being split, and the other way round.
 
 *A split* is requested here and happens in the next root block that commits (`blocks`). The topology with the new
-halves is written in the same write batch.
+halves is written in the same write batch. Until that write begins, the request can be withdrawn.
 
 *A move* of a shard begins with a *hold*. As soon as no epoch is open, the shard stops taking part, so its last block
 stays the last. Once its data has been copied, the new topology is written. That write is the move, and it ends the
@@ -60,6 +60,11 @@ class Rearrangement:
         if away:
             raise Rejected(f"shards {list(away)} are unavailable; try again when they have joined")
         self.splits = True
+
+    def withdraw_split(self) -> None:
+        """Forget the requested split, unless the root block that makes it is being written."""
+        if self._latest.shard_count == self.topology.shard_count:
+            self.splits = False
 
     def divide(self, batch: WriteBatch) -> int:
         """Persist `batch`, which has the root block that splits the shards, together with the doubled topology.

@@ -462,6 +462,7 @@ class Schedule:
     def aborted(self) -> None:
         """Record that the attempt has failed."""
         self._attempt += 1
+        self._spreader.aborted()
 
     def committed(self, now_ms: int, block: RootBlock) -> None:
         """Record the committed `block` in the pacing, the shards' timeouts, the spreading and the load statistics."""

@@ -53,3 +53,24 @@ def test_exemptions_are_limited_and_outlast_a_master():
         spreader.written(write.token)
     assert spreader.is_stored
     assert [*Spreader(None, store, effects).exempt] == contracts
+
+
+def present(count):
+    shards = ShardTracker(count, 1, Effects())
+    for shard in shards:
+        shards.include(shard, 0)
+    return shards
+
+
+def test_a_request_can_be_withdrawn_unless_an_open_round_has_its_first_step():
+    spreader = Spreader(SimpleNamespace(min_epoch_ms=0), MemoryStore(), Effects())
+    head = SimpleNamespace(
+        header=SimpleNamespace(gas_used=0), shard_count=2, spreading_under_way=None
+    )
+    spreader.wanted = Spreading(bytes(20), 0)
+    assert spreader.next_step(head, present(2), has_room=True)
+    spreader.withdraw()
+    assert spreader.wanted
+    spreader.aborted()
+    spreader.withdraw()
+    assert spreader.next_step(head, present(2), has_room=True) is None

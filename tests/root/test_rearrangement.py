@@ -363,3 +363,18 @@ def test_a_restart_forgets_a_hold() -> None:
     driven = joined()
     hold(driven)
     assert isinstance(DrivenMaster(driven.store).join(OTHER)[0], wire.Welcome)
+
+
+def test_a_split_can_be_withdrawn_until_its_root_block_is_being_written() -> None:
+    early, late = joined(), joined()
+    (opened,) = reshard(early)
+    ask(early, early.machine.withdraw_split)
+    do_epoch(early, opened)
+    assert (early.machine.splits, early.machine.head.shard_count) == (False, 2)
+    (opened,) = reshard(late)
+    late.holding = True
+    do_epoch(late, opened)
+    ask(late, late.machine.withdraw_split)
+    assert late.machine.splits
+    late.persist()
+    assert (late.machine.splits, late.machine.head.shard_count) == (False, 4)

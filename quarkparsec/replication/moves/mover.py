@@ -3,8 +3,8 @@
 The states are in `states`, the messages in `wire.moves`. Rules:
 
 1. The topology decides which slave holds a shard. The write of a new topology is the move, and nothing else is.
-2. Any failure before that write ends the move: a slave disconnects or reports an error, or a stage is silent for too
-   long. The shard is released, and both slaves are told.
+2. Any failure before that write ends the move: a slave disconnects or reports an error, or a stage is silent or
+   makes no progress for too long. The shard is released, and both slaves are told.
 3. While the topology is being written, the master tells the slaves nothing: either answer could turn out wrong.
 4. A slave that reports on a move that isn't under way is told that the move has ended. If the topology says that the
    move took place, the slave learns the topology, and that is its answer.
@@ -80,6 +80,17 @@ from quarkparsec.wire.operations import DrainView, Moves
 MOVE_SILENCE_MS: Final = 15_000
 """A slave that copies a shard reports every second. After this long without a report, the move fails."""
 
+MOVE_STALL_MS: Final = 600_000
+"""A move fails if its target reports the same progress for this long, as it would with a hanging disk. A sound copy
+may wait for others of its slave, and catches up for at most half as long."""
+
+VERIFIED_BYTES_PER_MS: Final = 100
+"""Verifying reports no progress, so it gets further time by the size of the copy. This rate is far below that of a
+busy machine."""
+
+MOVE_DELAY_MS: Final = 60_000
+"""After so long without progress, the status names the move."""
+
 MOVE_CUTOVER_MS: Final = 10_000
 """A shard doesn't work during the cutover. If that takes longer, the shard stays where it was."""
 
@@ -127,6 +138,8 @@ class Mover:
         """When the current state times out or retries. It only has a meaning in the states `BeforeTheWrite`."""
         self._deferral_ends_ms = 0
         """When the current move stops retrying to get its hold."""
+        self._advanced_ms = 0
+        """When the current copy began, or last got further."""
         self._new_leaders = 0
         """The number of leader changes of the shard during the current move."""
         self._opens_by_ms: Final[dict[ShardId, int]] = {}
@@ -175,6 +188,19 @@ class Mover:
         if isinstance(self._state, NoMove):
             return ""
         return f"shard {self._state.move.shard_id} is moving to {self._state.move.target}"
+
+    def delay(self, now_ms: int) -> str | None:
+        """Return what the current move waits for, if its copy has reported no progress for `MOVE_DELAY_MS`."""
+        state, status = self._state, self._status
+        if not (status and isinstance(state, AwaitingCopy)):
+            return None
+        if now_ms < self._advanced_ms + MOVE_DELAY_MS:
+            return None
+        left_s = max(0, self._stalls_at_ms(status) - now_ms) // 1_000
+        return (
+            f"{state.move.target} is still {status.stage.value} shard {state.move.shard_id}; "
+            f"without progress, that move fails in {left_s} s"
+        )
 
     def begin(self, now_ms: int, move: Move) -> list[Effect]:
         """Start `move`. Raises Rejected if it is impossible, or if this mover is busy."""
@@ -253,6 +279,7 @@ class Mover:
         now_ms = self._now_ms
         began_ms = self._status.began_ms if self._status else now_ms
         self._status = MoveStatus(move, MoveStage.COPYING, "", 0, 0, 0, began_ms, now_ms)
+        self._advanced_ms = now_ms
         self._set_deadline(MOVE_SILENCE_MS)
         return AwaitingCopy(move)
 
@@ -276,6 +303,14 @@ class Mover:
         return event.name in self._topology.groups[report.shard_id].replicas
 
     def _note_progress(self, state: AwaitingCopy, report: CopyProgress) -> State:
+        """Record the target's `report`, or fail the move if its reports have stayed the same for too long."""
+        status = self._status
+        if status is None or (status.stage, status.rows) != (report.stage, report.rows):
+            self._advanced_ms = self._now_ms
+        elif self._now_ms >= self._stalls_at_ms(status):
+            return self._fail(
+                state, f"{state.move.target} has made no progress in {status.stage.value}"
+            )
         self._set_deadline(MOVE_SILENCE_MS)
         self._update_status(
             stage=report.stage,
@@ -284,6 +319,11 @@ class Mover:
             total_bytes=report.total_bytes,
         )
         return state
+
+    def _stalls_at_ms(self, status: MoveStatus) -> int:
+        """Return when the copy with this `status` counts as stalled, unless it gets further."""
+        unverified_bytes = status.size_bytes if status.stage is MoveStage.VERIFYING else 0
+        return self._advanced_ms + MOVE_STALL_MS + unverified_bytes // VERIFIED_BYTES_PER_MS
 
     def _hold(self, state: AwaitingCopy, _: CopyCaughtUp) -> State:
         """Begin the cutover, now that the copy has caught up: ask the root machine to pause the shard."""

@@ -99,6 +99,10 @@ class Movers:
         """Return the recent moves and the last drain, as operators see them."""
         return Moves([status.view() for status in self.statuses], self._movers[0].view().drain)
 
+    def delay(self, now_ms: int) -> str | None:
+        """Return what one of the moves has waited for unusually long, or None."""
+        return next(filter(None, (mover.delay(now_ms) for mover in self._movers)), None)
+
     def begin(self, now_ms: int, move: Move, *, is_alone: bool = True) -> list[Effect]:
         """Start `move`. Raises Rejected if the move can't run beside those under way.
 

@@ -11,11 +11,12 @@
 6. A move that has failed is tried again after a pause, which doubles each time.
 7. While the autopilot is paused, it only carries out the changes that operators have requested (`desired_state`).
 8. Masters and etcd members have quorums of their own, so they needn't wait for a copy. They change one at a time.
+9. No wait blocks other steps for ever: each ends at a deadline, and `view` says what is awaited.
 """
 
 from __future__ import annotations
 
-from collections import deque
+from collections import Counter, deque
 from collections.abc import Hashable, Iterable, Mapping, Sequence, Set
 from typing import Final, Generic, NamedTuple, TypeVar
 
@@ -41,8 +42,15 @@ from quarkparsec.replication.placement.control_plane import (
     Promote,
     RemoveMember,
     Vacate,
+    check_change,
 )
-from quarkparsec.replication.placement.control_planner import ObservedHealth, Wait, next_change
+from quarkparsec.replication.placement.control_planner import (
+    ObservedHealth,
+    Rebuild,
+    Wait,
+    due_choices,
+    next_change,
+)
 from quarkparsec.replication.placement.desired_state import DesiredState
 from quarkparsec.replication.placement.planner import (
     REPAIRS,
@@ -100,6 +108,9 @@ RETRY_MS: Final = (10_000, 3_600_000)
 """The pause of all moves after a failure, and the longest pause of the move that failed. That move first waits
 twice as long as the others."""
 
+_READ_LOG: Final = "the leading master's log has the reason"
+"""The status is public, and an error may name addresses."""
+
 Target = TypeVar("Target", bound=Hashable)
 
 
@@ -130,6 +141,8 @@ class Situation(NamedTuple):
     """Whether the chain's rules let calls run outside their contracts' shards."""
     moves: Sequence[Move] = ()
     """The moves that are under way, whoever has begun them."""
+    delay: str | None = None
+    """What a move, a split or a spreading has waited for unusually long, if any has."""
 
 
 class Autopilot:
@@ -182,6 +195,10 @@ class Autopilot:
         self._planner: Final = Replanner()
         self._stalls: Final = StallDetector[Replica]()
         self._stalled: Set[Replica] = frozenset()
+        self._transfers: Final = StallDetector[Replica]()
+        self._overdue_leaders: Set[Replica] = frozenset()
+        """The preferred leaders that could lead, but haven't taken over in time."""
+        self._delay: str | None = None
 
     @property
     def has_backlog(self) -> bool:
@@ -203,7 +220,7 @@ class Autopilot:
         return AutopilotView(
             settings,
             tuple(self._steps),
-            "; and ".join(filter(None, (waiting, self._control.waiting))),
+            "; and ".join(filter(None, (self._delay, waiting, self._control.waiting))),
             self._loads,
             self._vacated,
             copies=tuple(replace(copy, reason=reasons.get(copy.shard_id, "")) for copy in copies),
@@ -254,6 +271,7 @@ class Autopilot:
             process.name: process.upkeep for process in situation.status.processes
         }
         self._watch_replicas(now_ms, situation, settings)
+        self._delay = situation.delay
         can_move_beside = 0 < len(situation.moves) < MOVES_MAX
         is_blocked = (situation.is_changing or self.running) and not can_move_beside
         if (
@@ -332,6 +350,14 @@ class Autopilot:
         if description is not None:
             self._steps.append(StepView(now_s, *description, error))
 
+    def refused_control_plane(self, now_ms: int, change: ControlChange) -> None:
+        """Record that `change` has failed for another reason than blocked ports. It may have taken effect anyway."""
+        self._control.refused(now_ms, change)
+
+    def lost_control_plane(self) -> None:
+        """Record that the roster or etcd's membership can't be read, so that no change can be planned."""
+        self._control.waiting = f"etcd doesn't tell where the masters and members are; {_READ_LOG}"
+
     def _record_error(self, action: str, error: str) -> None:
         """Set `error` on the latest step with this `action` in the history that operators see."""
         shown = [index for index, view in enumerate(self._steps) if view.action == action]
@@ -361,7 +387,8 @@ class Autopilot:
     def _watch_replicas(
         self, now_ms: int, situation: Situation, settings: AutopilotSettings
     ) -> None:
-        """Update which replicas have stalled (rule 2). A replica doesn't stall while its shard has no leader."""
+        """Update which replicas and leader transfers have stalled (rules 2 and 9). A replica doesn't stall while its
+        shard has no leader."""
         idle: dict[Replica, int | None] = {}
         for shard_id, views in enumerate(situation.status.replicas):
             has_leader = any(view.stage is ReplicaStage.LEADING for view in views)
@@ -369,7 +396,14 @@ class Autopilot:
                 if not view.stage.is_working:
                     replica = ShardId(shard_id), view.slave
                     idle[replica] = self._progress(*replica) if has_leader else None
-        self._stalled = self._stalls.poll(now_ms, idle, max(settings.replace_after_ms, STALL_MS))
+        limit_ms = max(settings.replace_after_ms, STALL_MS)
+        self._stalled = self._stalls.poll(now_ms, idle, limit_ms)
+        awaited = {
+            (ShardId(shard_id), group.replicas[0]): 0
+            for shard_id, group in enumerate(situation.topology.groups)
+            if group.leader != group.replicas[0] and group.replicas[0] in situation.able
+        }
+        self._overdue_leaders = self._transfers.poll(now_ms, awaited, limit_ms)
 
     def _progress(self, shard_id: ShardId, slave: str) -> int | None:
         """Return how far the replica of `shard_id` on `slave` has got with copying or catching up.
@@ -505,8 +539,8 @@ class Autopilot:
             return f"the replica of shard {shard_id} on {name} isn't attached"
         for number, group in enumerate(snapshot.topology.groups):
             first = group.replicas[0]
-            can_lead = first not in snapshot.unfit and (number, first) not in snapshot.stalled
-            if can_lead and first != group.leader:
+            is_overdue = (number, first) in snapshot.stalled | self._overdue_leaders
+            if first != group.leader and not (is_overdue or first in snapshot.unfit):
                 return f"{first} is about to lead shard {number}"
         return None
 
@@ -551,8 +585,8 @@ class Description(NamedTuple):
 
 
 class ControlPilot:
-    """The autopilot's state for the control plane: failed masters and etcd members, back-offs, and the learner's
-    age."""
+    """The autopilot's state for the control plane: failed masters and etcd members, back-offs, refused changes,
+    and the ages of learners."""
 
     def __init__(self) -> None:
         self.waiting = ""
@@ -563,6 +597,11 @@ class ControlPilot:
         self._leader = ""
         self._learner: Learner | None = None
         self._learner_since_ms = 0
+        self._rebuilds_since_ms: dict[str, int] = {}
+        self._failed_rebuilds: Final = Counter[str]()
+        """By host, the rebuilds that have timed out since its member last had a vote."""
+        self._refused_since_ms: dict[ControlChange, int] = {}
+        """The changes that are still due although they have failed. The one that was tried last comes last."""
 
     def watch(
         self, now_ms: int, now_s: int, status: ClusterHealth, settings: AutopilotSettings
@@ -577,9 +616,9 @@ class ControlPilot:
     def poll(
         self, now_ms: int, snapshot: ClusterSnapshot, control: ControlPlane, *, is_on: bool
     ) -> ControlChange | None:
-        """Return the next change to the masters or etcd members, or None. If one is blocked, `waiting` says why."""
-        if control.learner != self._learner:
-            self._learner, self._learner_since_ms = control.learner, now_ms
+        """Return the next change to the masters or etcd members, or None. If one is blocked or has been refused,
+        `waiting` says so."""
+        self._watch_learners(now_ms, control)
         detector, places = self._detector, {**control.masters, **control.members}
         # What is known of a process that has just moved may be about its old host.
         known = {name for name, host in places.items() if detector.hosts.get(name) == host}
@@ -590,23 +629,75 @@ class ControlPilot:
             failed_hosts=self.retries.paused(now_ms),
             leader=self._leader,
             learner_ms=now_ms - self._learner_since_ms,
+            rebuilds={
+                host: Rebuild(now_ms - since_ms, self._failed_rebuilds[host])
+                for host, since_ms in self._rebuilds_since_ms.items()
+            },
+            refused_ms={
+                change: now_ms - since_ms for change, since_ms in self._refused_since_ms.items()
+            },
         )
-        choice = next_change(snapshot, control, circumstances)
-        self.waiting = choice.reason if isinstance(choice, Wait) else ""
-        return None if isinstance(choice, Wait) else choice
+        choice, refused = next_change(snapshot, control, circumstances), self._refused_since_ms
+        due = due_choices(snapshot, control, circumstances) if refused else [choice]
+        self._refused_since_ms = {change: refused[change] for change in refused if change in due}
+        reasons = [_refusal_text(change, snapshot, control) for change in self._refused_since_ms]
+        reasons += [wait.reason for wait in due if isinstance(wait, Wait)][:1]
+        self.waiting = "; and ".join(sorted(reasons))
+        if choice is None or isinstance(choice, Wait):
+            return None
+        check_change(control, choice)
+        return choice
+
+    def refused(self, now_ms: int, change: ControlChange) -> None:
+        """Record that `change` has failed, so that all other changes go first."""
+        self._refused_since_ms[change] = self._refused_since_ms.pop(change, now_ms)
 
     def ended(self, now_ms: int, change: ControlChange, *, has_failed: bool) -> None:
         """Start or clear the back-off of the host to which `change` moves a master or an etcd member.
 
         `has_failed` means that the host's ports were blocked.
         """
+        self._refused_since_ms.pop(change, None)
         match change:
+            case RemoveMember(host) if host in self._rebuilds_since_ms:
+                del self._rebuilds_since_ms[host]
+                self._failed_rebuilds[host] += 1
             case BeginMove(Learner(host=host)) | MoveMaster(host=host) if has_failed:
                 self.retries.failed(now_ms, host)
             case AbandonMove(Learner(host=host), is_host_to_blame=True):
                 self.retries.failed(now_ms, host)
             case FinishMove(Learner(host=host)):
                 self.retries.succeeded(host)
+
+    def _watch_learners(self, now_ms: int, control: ControlPlane) -> None:
+        """Note since when `control` has had its moving member, and each member that is rebuilding itself."""
+        if control.learner != self._learner:
+            self._learner, self._learner_since_ms = control.learner, now_ms
+        self._rebuilds_since_ms = {
+            host: self._rebuilds_since_ms.get(host, now_ms) for host in control.rebuilding
+        }
+        for host, member in (control.membership or {}).items():
+            if member.has_vote:
+                self._failed_rebuilds.pop(host, None)
+
+
+def _refusal_text(change: ControlChange, snapshot: ClusterSnapshot, control: ControlPlane) -> str:
+    """Return what the status says about a `change` that has failed, and will be tried again."""
+    names = {host: name for name, host in control.voters.items()}
+    names |= {control.learner.host: control.learner.name} if control.learner else {}
+    match change:
+        case Promote(host):
+            return f"{names[host]} gets its vote once it has caught up with the other members"
+        case AddLearner(host):
+            action = f"add {names[host]} to etcd"
+        case RemoveMember(host):
+            action = f"remove {names.get(host, 'a learner')} from etcd"
+        case DismissSlave(name):
+            action = f"remove {name}"
+        case _:
+            description = describe(change, snapshot, control)
+            action = description.action if description else "write the roster"
+    return f"can't {action} yet; {_READ_LOG}"
 
 
 def describe(
@@ -623,6 +714,12 @@ def describe(
             return Description(f"move {name} to {named(host)}", reason)
         case AbandonMove(Learner(name, host), error):
             return Description(f"abort moving {name} to {named(host)}", error)
+        case RemoveMember(host) if host in control.rebuilding:
+            name = next(name for name, place in control.members.items() if place == host)
+            return Description(f"abort rebuilding {name}", "it hasn't caught up in time")
+        case RemoveMember(host) if control.learner and control.learner.host == host:
+            action = f"remove {control.learner.name} from {named(host)} again"
+            return Description(action, "etcd has refused for too long to remove the old member")
         case Vacate(name):
             return Description(f"remove {name} from its host", "that host is being retired")
         case FinishRetirement(host):

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from msgspec import Struct
 
+from quarkparsec.errors import invariant
 from quarkparsec.replication.placement.desired_state import DesiredState
 
 
@@ -73,6 +74,12 @@ class ControlPlane:
         wanted = {*self.members.values(), self.learner.host if self.learner else ""}
         known = self.former_hosts | self.launchers.keys()
         return [host for host in self.membership or () if host in known and host not in wanted]
+
+    @property
+    def rebuilding(self) -> list[str]:
+        """The hosts whose members have lost their data, and have joined again as learners."""
+        listed = (self.membership or {}).items()
+        return [host for host, new in listed if host in self.members.values() and not new.has_vote]
 
     @property
     def voters(self) -> dict[str, str]:
@@ -181,3 +188,38 @@ RosterChange = (
     BeginMove | FinishMove | AbandonMove | MoveMaster | Vacate | FinishRetirement | FinishJoin
 )
 ControlChange = MembershipChange | RosterChange | DismissSlave
+
+
+def check_change(control: ControlPlane, change: ControlChange) -> None:
+    """Raise InvariantBroken if `change` could cost etcd its majority, which no later change could undo.
+
+    This shares no code with the planner's rules, so that a mistake in those stops here.
+    """
+    before = control.membership or {}
+    after = dict(before)
+    match change:
+        case AddLearner(host):
+            invariant(host not in before, "a new etcd member's host has none yet")
+            after[host] = Member(has_vote=False, works=False)
+            learners = [member for member in after.values() if not member.has_vote]
+            invariant(len(learners) == 1, "etcd has one learner at a time")
+        case Promote(host):
+            is_ready = host in before and before[host].works and not before[host].has_vote
+            invariant(is_ready, "only a learner that works gets a vote")
+            after[host] = Member(has_vote=True, works=True)
+        case RemoveMember(host):
+            invariant(after.pop(host, None), "only a listed etcd member is removed")
+        case FinishMove(Learner(name, host)):
+            votes = host in before and before[host].has_vote
+            is_alone = control.members.get(name) not in before
+            invariant(votes and is_alone, "a move ends once only the new etcd member votes")
+    invariant(
+        _has_majority(after) or not _has_majority(before),
+        "a change leaves etcd a working majority",
+        change=change,
+    )
+
+
+def _has_majority(membership: Mapping[str, Member]) -> bool:
+    votes = [member.works for member in membership.values() if member.has_vote]
+    return 2 * sum(votes) > len(votes)

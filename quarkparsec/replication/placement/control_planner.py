@@ -3,8 +3,9 @@
 They keep no state, so a new leading master continues where the last one stopped. The first rule with a change
 decides:
 
-1. Give a member that has rebuilt itself its vote back, and remove members that the roster no longer lists.
-2. Finish the move that is under way. No other member changes meanwhile.
+1. Give a member that has rebuilt itself its vote back, or remove it if it is overdue, so that it begins anew. Remove
+   members that the roster no longer lists.
+2. Finish the move that is under way. No other member changes meanwhile. A master's repair waits only briefly.
 3. Vacate what doesn't work on a retiring host.
 4. Move an etcd member, and then a master, if it is vacant, failed, on a retiring host, or shares a zone needlessly.
 5. Retire a host that has nothing left, and finish the join of a new host that has all it should get.
@@ -16,6 +17,8 @@ decides:
 never grows beyond the working members. Where the operator runs etcd, it takes no learner while a voter is down.
 There, a failed member has to go first.
 
+**A refused change goes last.** It is tried again only if no other change is due, so it blocks no later rule.
+
 While the autopilot is paused, nothing counts as failed, and zones matter only for a host that is joining. An etcd
 member that the operator runs is only ever moved at an operator's request.
 """
@@ -23,6 +26,7 @@ member that the operator runs is only ever moved at an operator's request.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence, Set
+from types import MappingProxyType
 from typing import Final, NamedTuple
 
 from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
@@ -55,6 +59,27 @@ OPERATORS_LEARNER_MS: Final = 3_600_000
 UNREACHED_LEARNER_MS: Final = 30_000
 """The shorter timeout for a learner that runs, but whose ports don't answer. A firewall won't open by itself."""
 
+MASTER_REPAIR_MS: Final = 20_000
+"""For so long, a master's repair waits for a member's move, so that both can go to one host. That takes seconds."""
+
+REBUILD_MS_MAX: Final = 3_600_000
+"""The longest timeout for a member that rebuilds itself. It begins as `LEARNER_MS`, and doubles with each attempt,
+so that a slow link delays the rebuild, but can't prevent it."""
+
+
+class Rebuild(NamedTuple):
+    """An etcd member that has lost its data, and has joined again as a learner."""
+
+    age_ms: int = 0
+    """For how long this master has known the present attempt."""
+    failures: int = 0
+    """How many earlier attempts have timed out."""
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether the present attempt has timed out."""
+        return self.age_ms >= min(LEARNER_MS << self.failures, REBUILD_MS_MAX)
+
 
 class ObservedHealth(NamedTuple):
     """What the autopilot has observed over time, which the stateless rules can't see in a snapshot."""
@@ -70,6 +95,11 @@ class ObservedHealth(NamedTuple):
     """The leading master. Moving it pauses the chain, so another one is preferred."""
     learner_ms: int = 0
     """For how long this master has known the present learner."""
+    rebuilds: Mapping[str, Rebuild] = MappingProxyType({})
+    """The members that are rebuilding themselves, by their hosts."""
+    refused_ms: Mapping[ControlChange, int] = MappingProxyType({})
+    """The changes that have failed, each with the time since its first failure. The one that was tried last comes
+    last."""
 
 
 class Wait(NamedTuple):
@@ -93,13 +123,22 @@ _Places = Mapping[str, str]
 def next_change(
     snapshot: ClusterSnapshot, control: ControlPlane, observed: ObservedHealth
 ) -> ControlChange | Wait | None:
-    """Return the next change. If all due changes are blocked, return the first one's `Wait`; if none is due, None."""
-    first_wait = None
-    for choice in _Rules(snapshot, control, observed).choices():
-        if not isinstance(choice, Wait):
-            return choice
-        first_wait = first_wait or choice
-    return first_wait
+    """Return the next change. If all due changes are blocked, return the first one's `Wait`; if none is due, None.
+
+    Changes that have been refused come after all others, and take turns.
+    """
+    due = due_choices(snapshot, control, observed)
+    changes = [choice for choice in due if not isinstance(choice, Wait)]
+    untried = [change for change in changes if change not in observed.refused_ms]
+    refused = [change for change in observed.refused_ms if change in changes]
+    return next(iter([*untried, *refused, *due]), None)
+
+
+def due_choices(
+    snapshot: ClusterSnapshot, control: ControlPlane, observed: ObservedHealth
+) -> list[ControlChange | Wait]:
+    """Return all changes that are due, and the reasons for those that are blocked, in the order of the rules."""
+    return list(_Rules(snapshot, control, observed).choices())
 
 
 def order_by_zone_spread(hosts: Sequence[str], zones: Mapping[str, str]) -> list[str]:
@@ -131,15 +170,14 @@ class _Rules:
     def choices(self) -> Iterator[ControlChange | Wait]:
         """Yield the changes that are due, and the reasons for those that are blocked, in the order of the rules."""
         yield from self._repair_membership()
-        if self._control.learner is not None and self._control.membership is not None:
-            yield self._continue_member_move(self._control.learner)
-            move = self._best_move(self._control.masters)
-            if (
-                move
-                and move.name in self._observed.idle
-                and not self._control.runs_etcd(self._control.learner.host)
-            ):
-                yield self._move_master(move)  # a repair needn't wait for the operator
+        if (learner := self._control.learner) and self._control.membership is not None:
+            yield self._continue_member_move(learner)
+            yield from self._undo_promotion(learner)
+            is_slow = self._observed.learner_ms >= MASTER_REPAIR_MS
+            if is_slow or not self._control.runs_etcd(learner.host):
+                move = self._best_move(self._control.masters)
+                if move and move.name in self._observed.idle:
+                    yield self._move_master(move)
             return
         for name, host in (*self._members.items(), *self._control.masters.items()):
             if host in self._desired.leaving and name in self._observed.idle:
@@ -156,14 +194,20 @@ class _Rules:
                 FinishJoin(host) for host in self._desired.joining if self._has_settled(host)
             )
             yield from self._unplaced()
+        for name, host in self._members.items():
+            if host in self._control.rebuilding and not self._membership[host].works:
+                yield Wait(f"{name} is being rebuilt, but {_UNREACHED}")
 
     # --- etcd's membership
 
     def _repair_membership(self) -> Iterator[ControlChange]:
-        """Yield promotions of rebuilt members, and removals of members that the roster no longer lists (rule 1)."""
+        """Yield the next step of each rebuild, and removals of members that the roster no longer lists (rule 1)."""
         hosts = set(filter(None, self._members.values()))
-        for host, member in self._membership.items():
-            if host in hosts and member.works and not member.has_vote:
+        for host in self._control.rebuilding:
+            rebuild = self._observed.rebuilds.get(host, Rebuild())
+            if rebuild.is_overdue and self._control.runs_etcd(host):
+                yield RemoveMember(host)  # etcd has room for only one learner
+            elif self._membership[host].works:
                 yield Promote(host)
         # Otherwise a working stray may be one of the roster's members, under another address.
         are_all_listed = self._membership.keys() >= hosts
@@ -206,6 +250,21 @@ class _Rules:
             f"start {learner.name} on its new host, with the command that run-host prints there"
         )
 
+    def _undo_promotion(self, learner: Learner) -> Iterator[RemoveMember]:
+        """Yield the removal of the new member, if etcd has refused for too long to remove the old one.
+
+        The move is overdue by then, so it is aborted next. Aborting first would stop a member that still votes.
+        """
+        removal = RemoveMember(self._members.get(learner.name, ""))
+        is_overdue = self._observed.refused_ms.get(removal, 0) >= self._timeout_ms(learner)
+        are_both_listed = self._membership.keys() >= {removal.host, learner.host}
+        if is_overdue and are_both_listed and self._can_spare(learner.host):
+            yield RemoveMember(learner.host)
+
+    def _timeout_ms(self, learner: Learner) -> int:
+        """Return how long the move of `learner` may take."""
+        return LEARNER_MS if self._control.runs_etcd(learner.host) else OPERATORS_LEARNER_MS
+
     def _admit(self, learner: Learner) -> ControlChange:
         """Return the change that adds `learner` to etcd, or that removes a member which blocks it.
 
@@ -245,7 +304,7 @@ class _Rules:
             and age_ms >= UNREACHED_LEARNER_MS
         ):
             return f"it {_UNREACHED}"
-        if age_ms >= (LEARNER_MS if is_ours else OPERATORS_LEARNER_MS):
+        if age_ms >= self._timeout_ms(learner):
             return "it didn't become healthy there in time; read its log, and check that host's firewall"
         return None
 

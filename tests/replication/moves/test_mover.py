@@ -12,9 +12,11 @@ from quarkparsec.primitives.effects import Tick, WakeAt
 from quarkparsec.replication.moves.mover import (
     MOVE_CUTOVER_MS,
     MOVE_DEFERRAL_MS,
+    MOVE_DELAY_MS,
     MOVE_LEADERS_MAX,
     MOVE_RETRY_MS,
     MOVE_SILENCE_MS,
+    MOVE_STALL_MS,
     Mover,
 )
 from quarkparsec.replication.moves.plan import SHARDS_PER_SLAVE_MAX
@@ -395,3 +397,24 @@ def test_a_move_to_a_host_with_a_replica_replaces_that_one_and_not_the_leaders()
     scene.bring_to(AwaitingArrival)
     (write,) = scene.hear(C, Arrived(SHARD, ID))
     assert scene.topology.moved(write.move).groups[SHARD].replicas == (C, A)
+
+
+@pytest.mark.parametrize(
+    ("stage", "limit_ms"),
+    [
+        (MoveStage.COPYING, MOVE_STALL_MS),
+        (MoveStage.VERIFYING, MOVE_STALL_MS + 10_000),
+        (MoveStage.CATCHING_UP, MOVE_STALL_MS),
+    ],
+)
+def test_a_move_whose_reports_stay_the_same_is_named_and_then_fails(stage, limit_ms):
+    scene, last_ms = Scene(), 2 * MOVE_STALL_MS
+    scene.begin()
+    scene.hear(C, CopyProgress(SHARD, ID, MoveStage.COPYING, 4, 10**5, 10**6))
+    report = CopyProgress(SHARD, ID, stage, 5, 10**6, 10**6)
+    scene.hear(C, report, last_ms)
+    assert scene.mover.delay(last_ms + MOVE_DELAY_MS - 1) is None
+    assert f"{C} is still {stage.value} shard 2" in scene.mover.delay(last_ms + MOVE_DELAY_MS)
+    assert not told(scene.hear(C, report, last_ms + limit_ms - 1))
+    assert told(scene.hear(C, report, last_ms + limit_ms)) == [(A, EndMove), (C, EndMove)]
+    assert scene.mover.statuses[-1].reason == f"{C} has made no progress in {stage.value}"

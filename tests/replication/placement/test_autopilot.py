@@ -234,3 +234,25 @@ def test_a_change_of_master_begins_no_copy_again():
         world.change_master()
         world.run(30)
     assert len(world.fetched) == lost
+
+
+def test_a_copy_that_never_gets_further_is_named_and_then_given_up_for_another_host():
+    world = settled(on_hosts(1, 1, 1, 1, 1), 1)
+    world.down.add("b")
+    world.stuck = {"d0", "e0"}
+    (first,) = world.run(400)
+    world.stuck = {target := first.move.slave}
+    assert world.view.waiting.startswith(f"{target} is still copying shard 0; without progress")
+    world.run(600)
+    assert world.view.steps[0].error == f"{target} has made no progress in copying"
+    assert not world.topology.held_by("b0")
+
+
+def test_a_leader_transfer_that_never_happens_holds_up_the_balancing_for_five_minutes():
+    world = settled(FOUR[:3], 4)
+    world.never_leading.add("b0")
+    world.join(FOUR[3])
+    assert not world.run(290)
+    assert world.view.waiting == "b0 is about to lead shard 1"
+    world.run(60)
+    assert world.topology.held_by("d0")

@@ -1,5 +1,7 @@
 """What the planner does with masters and etcd members when hosts are lost, join and retire."""
 
+import pytest
+
 from quarkparsec.replication.placement.control_plane import (
     AbandonMove,
     AddLearner,
@@ -130,3 +132,71 @@ def test_a_vacant_member_returns_to_its_last_address():
     world.run(LONG_S)
     assert world.config.etcd.endpoints[3].host == "d"
     assert world.config.vacant == ("etcd-1",)
+
+
+# --- deadlines and refusals
+
+
+def with_endless_rebuild(zones, **options):
+    world = Hosts(zones, **options)
+    world.etcd.data["c"] = 0
+    world.etcd.lagging.add("c")
+    world.run(25)
+    return world
+
+
+def test_a_rebuilt_member_that_never_catches_up_blocks_no_repair():
+    world = with_endless_rebuild("-----")
+    world.roster = world.roster.after(world.config, Vacate("master-1"))
+    world.run(10)
+    assert kinds(world) == [MoveMaster]
+    assert world.view.waiting.startswith("etcd-2 gets its vote once it has caught up")
+    world.run(LONG_S)
+    assert (world.survives.hosts, world.view.waiting) == (1, "")
+    assert "c" not in world.etcd.entries
+
+
+@pytest.mark.parametrize("ports_answer", [True, False])
+def test_an_overdue_rebuild_begins_anew_with_twice_the_time_even_while_paused(ports_answer):
+    world = with_endless_rebuild("---", is_on=False)
+    world.etcd.cut_off |= set() if ports_answer else {"c"}
+    world.run(700)
+    assert {step.action for step in world.view.steps} == {"abort rebuilding etcd-2"}
+    first, second, third = (step.time_s for step in world.view.steps)
+    assert (second - first, third - second) == (180 + 5, 360 + 5)
+    assert world.view.waiting.startswith(
+        "etcd-2 gets" if ports_answer else "etcd-2 is being rebuilt"
+    )
+    world.etcd.lagging.clear()
+    world.etcd.cut_off.clear()
+    world.run(20)
+    assert (world.survives.hosts, world.view.waiting) == (1, "")
+
+
+def test_a_rebuild_of_the_operators_member_is_never_aborted():
+    world = with_endless_rebuild("---", runs_etcd=False)
+    world.run(LONG_S)
+    assert not world.changes
+    assert "etcd-2 gets its vote" in world.view.waiting
+
+
+def test_a_master_is_repaired_while_its_member_is_still_moving():
+    world = Hosts("----")
+    world.etcd.lagging.add("d")
+    world.switch_off("c")
+    world.run(PATIENCE_S + 50)
+    assert kinds(world) == [BeginMove, AddLearner, RemoveMember, MoveMaster]
+
+
+def test_a_move_whose_old_member_cannot_be_removed_is_abandoned():
+    world = Hosts("----")
+    world.etcd.irremovable.add("c")
+    world.retire("c")
+    world.run(60)
+    assert "can't remove etcd-2 from etcd yet" in world.view.waiting
+    world.run(60)
+    assert kinds(world)[:5] == [BeginMove, AddLearner, Promote, RemoveMember, AbandonMove]
+    assert world.etcd.voters == ["a", "b", "c"]
+    world.etcd.irremovable.clear()
+    world.run(LONG_S)
+    assert (world.etcd.voters, world.view.waiting) == (["a", "b", "d"], "")

@@ -28,6 +28,9 @@ class Etcd:
         self.running = set(hosts)
         self.cut_off = set()
         """The hosts whose ports for etcd let nobody in."""
+        self.lagging = set()
+        """The hosts whose learners answer at their ports, but never catch up."""
+        self.irremovable = set()
 
     @property
     def voters(self):
@@ -54,10 +57,13 @@ class Etcd:
         self.entries[host].has_started, self.data[host] = True, self.entries[host].id
 
     def promote(self, host):
-        if self.data.get(host) != self.entries[host].id or host not in self.running:
+        is_in_sync = self.data.get(host) == self.entries[host].id and host not in self.lagging
+        if not is_in_sync or host not in self.running:
             raise Refused("can only promote a learner member which is in sync with leader")
         self.entries[host].has_vote = True
 
     def remove(self, host):
+        if host in self.irremovable:
+            raise Refused("request timed out")
         del self.entries[host]
         require(self.has_quorum(), "a removal takes etcd's majority")

@@ -280,6 +280,7 @@ class Hosts(World):
             self._make(change)
         except (Refused, Rejected) as refusal:
             if not isinstance(change, changes.BeginMove | changes.MoveMaster):
+                self.autopilot.refused_control_plane(self._now_ms, change)
                 return
             error = str(refusal)
         self.autopilot.changed_control_plane(self._now_ms, self.now_s, change, words, error)

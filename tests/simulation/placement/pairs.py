@@ -43,6 +43,11 @@ def start_from_snapshot(host, world):
     world.etcd.data[host] = 0
 
 
+def rebuild_for_ever(host, world):
+    start_from_snapshot(host, world)
+    world.etcd.lagging.add(host)
+
+
 def cut_off_etcd(host, world):
     world.etcd.cut_off.add(host)
 
@@ -78,6 +83,7 @@ FAULTS = {
     "reboot a host without a member": partial(away_for, 20, "d"),
     "a host returns after it was given up": partial(away_for, PATIENCE_S + 15, "c"),
     "a host starts from a snapshot": partial(start_from_snapshot, "b"),
+    "a rebuilt member never catches up": partial(rebuild_for_ever, "c"),
     "a member is cut off": partial(cut_off_etcd, "c"),
     "the leading master crashes": crash_leading_master,
 }
@@ -105,6 +111,10 @@ class Trial(Hosts):
         super().__init__(layout.zones, is_on=layout.is_on, runs_etcd=layout.runs_etcd)
         self.settle()
 
+    @property
+    def _hopeless(self):
+        return self.etcd.cut_off | self.etcd.lagging
+
     def settle(self):
         """Run until nothing happens any more. Returns after how many seconds something has."""
         began_s, moments = self.now_s, [0]
@@ -118,17 +128,11 @@ class Trial(Hosts):
         return moments
 
     def _fingerprint(self):
-        """Attempts on a host that lets nobody in are repeated for ever, but less and less often."""
-        roster, entries = self.roster, self.etcd.entries
-        reached = {
-            host: entry.has_vote
-            for host, entry in entries.items()
-            if host not in self.etcd.cut_off
-        }
+        """Attempts on a host that lets nobody in, or never catches up, are repeated for ever, but less and less often."""
+        roster, entries, hopeless = self.roster, self.etcd.entries, self._hopeless
+        reached = {host: entry.has_vote for host, entry in entries.items() if host not in hopeless}
         learner = (
-            roster.learner
-            if roster.learner and roster.learner.host not in self.etcd.cut_off
-            else None
+            roster.learner if roster.learner and roster.learner.host not in hopeless else None
         )
         attempts = sum(isinstance(change, BeginMove | AbandonMove) for change in self.changes)
         moves = len(self.fetched), self.topology.version, min(attempts, 4)
@@ -151,7 +155,7 @@ class Trial(Hosts):
             return
         for lost in combinations(sorted(self._hosts()), self.survives.hosts):
             require(self.has_quorums(lost), "status promises too much")
-        is_undisturbed = not (self.gone or self.etcd.cut_off or "retire and cancel" in events)
+        is_undisturbed = not (self.gone or self._hopeless or "retire and cancel" in events)
         if is_undisturbed:
             require(not self.roster.desired.leaving, "a retirement doesn't end")
             require(self.survives.hosts == self.true_tolerance(), "status promises too little")
@@ -163,7 +167,8 @@ class Trial(Hosts):
         if self.is_on and self._runs_etcd:
             self._check_healed()
         elif not self._runs_etcd and {*events} <= FAULTS.keys() - {
-            "a host starts from a snapshot"
+            "a host starts from a snapshot",
+            "a rebuilt member never catches up",
         }:
             touched = [change for change in self.changes if isinstance(change, MembershipChange)]
             require(not touched, "the operator's etcd is changed")
@@ -171,10 +176,11 @@ class Trial(Hosts):
     def _harmed(self, events):
         """The hosts whose members can't help to regain a majority, although those hosts run."""
         harms = {"a host starts from a snapshot": "b", "a host returns after it was given up": "c"}
+        harms["a rebuilt member never catches up"] = "c"
         return {harms[event] for event in events if event in harms}
 
     def _check_healed(self):
-        usable = self._hosts() - self.gone - self.etcd.cut_off - self.roster.desired.leaving.keys()
+        usable = self._hosts() - self.gone - self._hopeless - self.roster.desired.leaving.keys()
         wanted = self.config.replicas
         if len(usable) >= wanted:
             require(self.survives.hosts == wanted - majority(wanted), "the cluster doesn't heal")

@@ -53,6 +53,10 @@ class World:
         self.disks = defaultdict(lambda: 100_000 * MB)
         self.down, self.broken, self.load = set(), set(), Load()
         """The hosts that are off, and the slaves to which every copy fails."""
+        self.stuck = set()
+        """The slaves that report on their copies, but never get further."""
+        self.never_leading = set()
+        """The slaves to which every leader transfer fails."""
         self.bad_disks = set()
         """The slaves that are connected, but whose disks refuse writes."""
         self.detached = {}
@@ -134,7 +138,8 @@ class World:
             self.health.lose(ProcessId("slave", name))
         self._copy()
         for shard_id, group in enumerate(self.topology.groups):
-            working = (name for name in group.replicas if self._works(shard_id, name, present))
+            willing = [name for name in group.replicas if name not in self.never_leading]
+            working = (name for name in willing if self._works(shard_id, name, present))
             if (first := next(working, group.leader)) != group.leader:
                 self.rearrange(self.topology.led(shard_id, first))
         self._report(present, self._commit())
@@ -146,7 +151,12 @@ class World:
         )
         changes = [move.change for move in self.mover.moves.values()]
         self.situation = Situation(
-            self.topology, status, {*present}, bool(self.mover.under_way), moves=changes
+            self.topology,
+            status,
+            {*present},
+            bool(self.mover.under_way),
+            moves=changes,
+            delay=self.mover.delay(self._now_ms),
         )
         if step := self.autopilot.poll(self._now_ms, self.now_s, self.situation):
             self.begin(step)
@@ -209,9 +219,12 @@ class World:
             if name not in self.present:
                 del self.copies[name]
                 continue
-            size, copied = self.sizes[order.shard_id], copied + self.tick_s * COPIED_PER_S
+            size = self.sizes[order.shard_id]
+            copied += 0 if name in self.stuck else self.tick_s * COPIED_PER_S
             self.copies[name], about = (order, copied), (order.shard_id, order.move)
-            report = moves.CopyProgress(*about, moves.MoveStage.COPYING, 0, copied, size)
+            report = moves.CopyProgress(
+                *about, moves.MoveStage.COPYING, copied // 100, copied, size
+            )
             if name in self.broken:
                 report = moves.MoveFailed(*about, "the disk is broken")
             elif copied >= size:

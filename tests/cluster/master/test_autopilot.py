@@ -1,0 +1,83 @@
+"""The master says what a step waits for, and gives up one that no block begins."""
+
+import asyncio
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from cluster.limits import REQUESTED_BLOCK_MS, SLOW_BLOCK_MS
+from cluster.master.autopilot import MasterAutopilot
+from cluster.runtime.driver import now_ms
+from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.replication.placement.autopilot import Autopilot
+from quarkparsec.replication.placement.control_plane import ControlPlane, Promote
+from quarkparsec.root.schedule import Schedule
+from quarkparsec.wire.operations import Reshard, SpreadContract
+from tests.cluster.moving_cluster import running, until
+from tests.cluster.one_loop import make_identity
+from tests.cluster.steady_loop import run_steadily
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize(
+    ("module", "order", "awaited", "error"),
+    [
+        ("splits", Reshard(8), "the split needs a root block", Unavailable),
+        ("spreading", SpreadContract(b"\7" * 20, 7), "isn't being spread yet", Rejected),
+    ],
+)
+def test_a_step_that_no_block_begins_is_named_and_then_given_up(
+    module, order, awaited, error, tmp_path, monkeypatch
+):
+    async def scene():
+        async with running(make_identity(tmp_path, live_spreading=True)) as cluster:
+            master, clock = cluster.master, Mock(return_value=now_ms())
+            machine, autopilot, began_ms = master.machine, master._autopilot, clock()
+
+            def is_pending():
+                return bool(machine.splits or machine.spreader.wanted)
+
+            def waiting_after(time_ms):
+                clock.return_value = began_ms + time_ms
+                autopilot.tick(autopilot._health.latest, Mock(preferred=lambda *_: set()))
+                return autopilot.view.waiting
+
+            monkeypatch.setattr(Schedule, "due_ms", lambda *_: None)
+            monkeypatch.setattr(f"cluster.master.{module}.now_ms", clock)
+            request = asyncio.create_task(master._handle_order(order))
+            await until(lambda: is_pending() or request.done())
+            assert not waiting_after(SLOW_BLOCK_MS - 1)
+            assert awaited in waiting_after(SLOW_BLOCK_MS)
+            waiting_after(REQUESTED_BLOCK_MS - 1)
+            assert is_pending()
+            waiting_after(REQUESTED_BLOCK_MS)
+            assert not is_pending()
+            with pytest.raises(error, match="block"):
+                await request
+            assert not waiting_after(REQUESTED_BLOCK_MS)
+
+    run_steadily(scene())
+
+
+def test_the_planner_hears_of_a_refused_change_and_of_a_failed_read(tmp_path, monkeypatch):
+    refused, lost = Mock(), Mock()
+    reads = AsyncMock(
+        side_effect=[ControlPlane(), Unavailable("no leader"), asyncio.CancelledError]
+    )
+    monkeypatch.setattr("cluster.master.autopilot.REPORT_MS", 1)
+    monkeypatch.setattr("cluster.master.autopilot.MasterControlPlane.read", reads)
+    monkeypatch.setattr(MasterAutopilot, "_change_control_plane", AsyncMock(side_effect=Rejected))
+    monkeypatch.setattr(Autopilot, "poll_control_plane", lambda *_: (Promote("c"), None))
+    monkeypatch.setattr(Autopilot, "refused_control_plane", refused)
+    monkeypatch.setattr(Autopilot, "lost_control_plane", lost)
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as cluster:
+            autopilot = cluster.master._autopilot
+            await until(lambda: autopilot._situation)
+            with pytest.raises(asyncio.CancelledError):
+                await autopilot._reconcile_control_plane(0)
+
+    run_steadily(scene())
+    assert ([call.args[1] for call in refused.mock_calls], lost.call_count) == ([Promote("c")], 1)
