@@ -290,8 +290,8 @@ CLIENTS_MAX: Final = 4_096
 # --- operators
 
 REQUESTED_BLOCK_MS: Final = 180_000
-"""A split or a spreading that no block has begun by then is given up. Neither can be undone, so neither may begin long
-after its reason has gone. One step of an epoch may take two minutes."""
+"""A split or a spreading that no block has begun by then is given up. Neither can be undone, so neither may begin
+long after its reason has gone. One step of an epoch may take two minutes."""
 
 SLOW_BLOCK_MS: Final = 10_000
 """After so long, the status says what a split or a spreading waits for. Both usually begin with the next block."""

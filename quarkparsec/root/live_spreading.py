@@ -1,7 +1,7 @@
 """The master's part in spreading an existing contract (`chain.live_spreading`): the step of each epoch.
 
-A request lives in memory until a block has taken its first step, or until it is withdrawn. From that step on, the root
-chain has the progress.
+A request lives in memory until a block has taken its first step, or until it is withdrawn. From that step on, the
+root chain has the progress.
 """
 
 from __future__ import annotations

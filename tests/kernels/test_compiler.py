@@ -5,7 +5,7 @@ import textwrap
 
 import pytest
 
-from quarkparsec.kernels.running import new_instance
+from quarkparsec.kernels.running import RESULT_MIN, new_instance
 from tests.kernels.programs import (
     DIFFERENT,
     FIELDS,
@@ -95,6 +95,53 @@ def test_a_fault_is_an_exception_that_names_its_line(body, fault):
     kernel, line = new_instance(compiled(text), 7), text.count("\n") + 1 - body.count("\n")
     with pytest.raises(fault, match=rf"in the kernel kernel_\d+, line {line}$"):
         kernel.run(2**40, b"abc")
+
+
+@pytest.mark.parametrize(
+    ("body", "last"),
+    [
+        ("return Pair(self.data[a:]).number", 40 - 24),
+        ("return self.data[a]", 39),
+        ("return self.data[-a]", 40),
+        ("return self.numbers[a]", 3),
+        ("return self.pairs[a].number", 2),
+        ("return self.pairs[-a].number", 3),
+        ("return given[a]", 2),
+    ],
+)
+def test_an_access_may_reach_the_last_byte_of_its_memory_and_no_further(body, last):
+    kind = compiled(program(body))
+    kernel = new_instance(kind)
+    for run in (kernel.run, lambda *arguments: kind.run(kernel, *arguments)):
+        assert run(last, bytes(3)) == 0
+        with pytest.raises(IndexError):
+            run(last + 1, bytes(3))
+
+
+def test_a_kernel_may_call_itself_256_times():
+    kernel = new_instance(compiled(program("return 1 + self.run(a - 1, given) if a else 0")))
+    assert kernel.run(256, b"") == 256
+    with pytest.raises(RecursionError):
+        kernel.run(257, b"")
+
+
+def test_constants_have_64_bits_and_results_leave_room_for_faults():
+    body = "self.number = HIGHEST if a else LOWEST\nreturn a"
+    kernel = new_instance(compiled(program(body, before="LOWEST, HIGHEST = -2**63, 2**63 - 1\n")))
+    assert (kernel.run(0, b""), kernel.number) == (0, -(2**63))
+    assert (kernel.run(RESULT_MIN, b""), kernel.number) == (RESULT_MIN, 2**63 - 1)
+    with pytest.raises(OverflowError):
+        kernel.run(RESULT_MIN - 1, b"")
+    for beyond in ("-2**63 - 1", "2**63"):
+        with pytest.raises(SyntaxError, match="no constant of 64 bits"):
+            compiled(program("return BEYOND", before=f"BEYOND = {beyond}\n"))
+
+
+def test_an_entry_without_arguments_may_return_the_lowest_result():
+    method = "    @entry\n    def run(self) -> int:\n        return self.number"
+    kernel = new_instance(compiled(HEAD + FIELDS + method))
+    kernel.number = RESULT_MIN
+    assert kernel.run() == RESULT_MIN
 
 
 @pytest.mark.parametrize(

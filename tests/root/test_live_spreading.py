@@ -5,11 +5,12 @@ from types import SimpleNamespace
 
 import pytest
 
-from quarkparsec.chain.live_spreading import Spreading, Stage
-from quarkparsec.errors import Rejected
+from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading, Stage
+from quarkparsec.codec import rlp
+from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.primitives.effects import Effects
 from quarkparsec.primitives.store import MemoryStore
-from quarkparsec.root.live_spreading import EXEMPT_MAX, Spreader
+from quarkparsec.root.live_spreading import EXEMPT_MAX, IDLE_MS, Spreader
 from quarkparsec.root.shard_tracker import ShardTracker
 
 SLOT_MS = 0.5
@@ -74,3 +75,31 @@ def test_a_request_can_be_withdrawn_unless_an_open_round_has_its_first_step():
     spreader.aborted()
     spreader.withdraw()
     assert spreader.next_step(head, present(2), has_room=True) is None
+
+
+@pytest.mark.parametrize(
+    ("gas_used", "after_ms", "quota"),
+    [(0, IDLE_MS - 1, 32), (0, IDLE_MS, 256), (1, 10**6, 32), (10**10, 10**6, QUOTA_MAX)],
+)
+def test_a_quota_stays_in_its_range_and_grows_once_the_chain_is_idle(gas_used, after_ms, quota):
+    spreader, progress = (
+        Spreader(SimpleNamespace(min_epoch_ms=0), MemoryStore(), Effects()),
+        Spreading(bytes(20), 0),
+    )
+    head = SimpleNamespace(
+        header=SimpleNamespace(gas_used=gas_used),
+        shard_count=2,
+        spreading=progress,
+        spreading_under_way=progress,
+    )
+    for now_ms in 1, 1 + after_ms:
+        spreader.committed(now_ms, head)
+    assert spreader.next_step(head, present(2), has_room=True).quota == quota
+
+
+@pytest.mark.parametrize(("field", "most"), [("quota", QUOTA_MAX), ("stage", Stage.REFUSED)])
+def test_a_record_beyond_the_highest_quota_or_stage_is_malformed(field, most):
+    last, beyond = (Spreading(bytes(20), 0)._replace(**{field: most + more}) for more in (0, 1))
+    assert Spreading.from_item(rlp.decode(last.encode())) == last
+    with pytest.raises(InvalidInput):
+        Spreading.from_item(rlp.decode(beyond.encode()))

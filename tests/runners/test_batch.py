@@ -170,6 +170,55 @@ def test_without_the_native_interpreter_only_payments_run_in_batches():
         assert sum(map(compare_in_lane_1, range(5))) == 0
 
 
+@pytest.mark.parametrize(
+    ("gas_left", "data", "least", "most"),
+    [
+        (100_000, b"", 21_000, 100_000),
+        (10**8, b"", 21_000, batch.BATCH_GAS_MAX),
+        (100_000, b"\1" * 100, 25_000, 100_000),
+    ],
+    ids=["the block's gas", "the batch's gas", "the floor for data"],
+)
+def test_a_batch_takes_gas_limits_from_the_intrinsic_gas_to_what_is_left(
+    gas_left, data, least, most
+):
+    scene = Scene()
+    batches = Batches(scene.working, scene.block)
+
+    def is_taken(limit):
+        batches.begin(gas_left)
+        payment = scene.transaction(USERS[0], gas_limit=limit, data=data, value=1)
+        return batches.add(payment, KEY, is_call=None)
+
+    assert [*map(is_taken, (least - 1, least, most, most + 1))] == [False, True, True, False]
+
+
+@pytest.mark.parametrize(("lacking", "is_taken"), [(0, True), (1, False)])
+@pytest.mark.parametrize("what", ["money", "fee"])
+def test_a_batch_takes_a_payment_with_just_enough_money_and_fee(what, lacking, is_taken):
+    scene = Scene()
+    batches = Batches(scene.working, scene.block)
+    batches.begin(10**6)
+    fields = {"value": ETHER - 21_000 * 100 + lacking}
+    if what == "fee":
+        fields = {"value": 1, "max_fee_per_gas": scene.base_fee - lacking}
+    payment = scene.transaction(USERS[0], gas_limit=21_000, **fields)
+    assert batches.add(payment, KEY, is_call=None) == is_taken
+
+
+@pytest.mark.parametrize(("further_gas", "is_batched"), [(0, True), (1, False)])
+def test_a_call_on_words_is_a_batch_up_to_the_gas_of_one(further_gas, is_batched, monkeypatch):
+    scene, noted = Scene(), []
+    monkeypatch.setattr(batch.BatchAborts, "note", lambda _, count, __: noted.append(count))
+    scene.contract(CONTRACTS[0], assemble("1 0 SSTORE"))
+    table = WordTable(scene.working.shard, StaleCopies(), {})
+    table.look_up(CONTRACTS[0])
+    call = scene.transaction(CONTRACTS[0], gas_limit=batch.BATCH_GAS_MAX + further_gas)
+    with native():
+        assert WordRunner(table, scene.block).run(call).done.status
+    assert noted == [1] * is_batched
+
+
 def takes_any_word(self, recipient, slot):
     return self._state.shard.word(self._state.shard.row(recipient), slot)
 

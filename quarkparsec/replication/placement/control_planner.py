@@ -173,11 +173,7 @@ class _Rules:
         if (learner := self._control.learner) and self._control.membership is not None:
             yield self._continue_member_move(learner)
             yield from self._undo_promotion(learner)
-            is_slow = self._observed.learner_ms >= MASTER_REPAIR_MS
-            if is_slow or not self._control.runs_etcd(learner.host):
-                move = self._best_move(self._control.masters)
-                if move and move.name in self._observed.idle:
-                    yield self._move_master(move)
+            yield from self._repair_master_beside(learner)
             return
         for name, host in (*self._members.items(), *self._control.masters.items()):
             if host in self._desired.leaving and name in self._observed.idle:
@@ -340,6 +336,14 @@ class _Rules:
         return sum(member.works for member in others) >= majority(len(others))
 
     # --- masters
+
+    def _repair_master_beside(self, learner: Learner) -> Iterator[ControlChange | Wait]:
+        """Yield the move of a master that doesn't work, if the move of `learner` is slow, or needs the operator."""
+        is_slow = self._observed.learner_ms >= MASTER_REPAIR_MS
+        if is_slow or not self._control.runs_etcd(learner.host):
+            move = self._best_move(self._control.masters)
+            if move and move.name in self._observed.idle:
+                yield self._move_master(move)
 
     def _move_master(self, move: _Move) -> ControlChange | Wait:
         """Return `move` as a change, or a `Wait` if too few other masters work.

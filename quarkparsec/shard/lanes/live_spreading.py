@@ -18,12 +18,13 @@ from functools import cached_property
 from typing import Final
 
 from quarkparsec.chain.live_spreading import LAST_SLOT, Spreading, Stage, why_unspreadable
+from quarkparsec.errors import invariant
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.state.account import Spread
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.spreading import outbox_of, part_of
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.types import Slot
+from quarkparsec.types import WORD_MAX, Slot
 
 
 class SpreadingRun:
@@ -59,6 +60,7 @@ class SpreadingRun:
         if not self._has_contract:
             return None
         if step.switches:
+            self._check_all_is_sent()
             return step._replace(stage=Stage.CLEARING, cursor=b"")
         return self._copy[1] if step.is_plain else self._clear()
 
@@ -102,6 +104,21 @@ class SpreadingRun:
             return False
         code = self._committed.code(account.code_hash) or b""
         return why_unspreadable(step.contract, account.spread, code, context.everywhere) is None
+
+    def _check_all_is_sent(self) -> None:
+        """Raise InvariantBroken unless the partitions have every word once this block's credits are applied.
+
+        A word that the switch leaves behind is lost for good. Followers run the same code, so they would agree.
+        """
+        step, credits_ = self.step, self.row_credits
+        outbox = outbox_of(step.contract, step.shard_key)
+        waiting = self._committed.words_after(outbox, b"", step.quota + 1)
+        left = [slot for slot in waiting if (waiting[slot] + credits_[outbox + slot]) & WORD_MAX]
+        invariant(
+            step.cursor == LAST_SLOT and not left,
+            "a contract switches only once its partitions have every word",
+            contract=step.contract.hex(),
+        )
 
     def _switch(self) -> None:
         """Mark this shard's entry of the contract as spread. That includes a forwarding pointer, because calls rely

@@ -97,3 +97,8 @@ def test_only_a_synced_write_waits_for_all_bytes_and_holds_no_lock(tmp_path, mon
     store.write({b"sealed": b"block"}, sync=True)
     store.close()
     assert sum(naps) == pytest.approx(4 * MIB / write_throttle.FIRST_BYTES_PER_S, rel=0.01)
+
+
+def test_the_delay_begins_at_seven_tables_and_ends_at_four_seconds():
+    delays_s = [write_throttle.delay_s(16 * MIB, tables) for tables in range(6, 11)]
+    assert delays_s == [0, 1, 2, 4, 4]

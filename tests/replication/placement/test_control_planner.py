@@ -2,17 +2,30 @@
 
 import pytest
 
+from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import (
     AbandonMove,
     AddLearner,
     BeginMove,
+    ControlPlane,
     FinishJoin,
     FinishMove,
+    Learner,
+    Member,
     MoveMaster,
     Promote,
     RemoveMember,
     Vacate,
 )
+from quarkparsec.replication.placement.control_planner import (
+    ObservedHealth,
+    Rebuild,
+    Wait,
+    due_choices,
+    next_change,
+)
+from quarkparsec.replication.placement.desired_state import DesiredState
+from quarkparsec.root.topology import SlavePlace, Topology
 from tests.simulation.placement.hosts import PATIENCE_S, Hosts
 
 LONG_S = 4 * PATIENCE_S
@@ -200,3 +213,84 @@ def test_a_move_whose_old_member_cannot_be_removed_is_abandoned():
     world.etcd.irremovable.clear()
     world.run(LONG_S)
     assert (world.etcd.voters, world.view.waiting) == (["a", "b", "d"], "")
+
+
+# --- each limit at its value, and one beyond
+
+VOTER, DOWN = Member(has_vote=True, works=True), Member(has_vote=True, works=False)
+LAGGING, UNREACHED = Member(has_vote=False, works=True), Member(has_vote=False, works=False)
+SIX_HOSTS = ClusterSnapshot(Topology(1, tuple(SlavePlace(host, host, 1) for host in "abcdef"), ()))
+MOVING = Learner("etcd-2", "f")
+
+
+def control_of(count=3, *, runs_etcd=True, learner=None, leaving="c", **membership):
+    """The first hosts have a master and a voter each, unless `membership` has other members."""
+    hosts = "abcde"[:count]
+    return ControlPlane(
+        {f"master-{index}": host for index, host in enumerate(hosts)},
+        {f"etcd-{index}": host for index, host in enumerate(hosts)},
+        dict.fromkeys(hosts, VOTER) | membership,
+        learner,
+        dict.fromkeys("abcdef", runs_etcd),
+        desired=DesiredState(leaving=dict.fromkeys(leaving, ())),
+    )
+
+
+def kinds_due(control, **observed):
+    return [*map(type, due_choices(SIX_HOSTS, control, ObservedHealth(True, **observed)))]
+
+
+@pytest.mark.parametrize(
+    ("count", "idle", "may_move"),
+    [(3, (), True), (3, (0,), False), (5, (0,), True), (5, (0, 1), False)],
+)
+def test_a_working_master_moves_only_while_the_other_working_ones_are_a_majority(
+    count, idle, may_move
+):
+    due = kinds_due(control_of(count), idle={f"master-{index}" for index in idle})
+    assert (MoveMaster in due) == may_move
+
+
+@pytest.mark.parametrize(
+    ("count", "down", "may_go"), [(3, "a", 1), (3, "ab", 0), (5, "ab", 1), (5, "abd", 0)]
+)
+def test_an_old_member_goes_only_while_the_other_working_ones_are_a_majority(count, down, may_go):
+    control = control_of(count, learner=MOVING, f=VOTER, **dict.fromkeys(down, DOWN))
+    assert kinds_due(control) == [RemoveMember if may_go else Wait]
+
+
+@pytest.mark.parametrize(
+    ("new", "runs_etcd", "limit_ms"),
+    [(LAGGING, True, 90_000), (UNREACHED, True, 30_000), (UNREACHED, False, 3_600_000)],
+)
+def test_a_move_is_aborted_at_its_deadline(new, runs_etcd, limit_ms):
+    control = control_of(runs_etcd=runs_etcd, learner=MOVING, f=new)
+    assert AbandonMove not in kinds_due(control, learner_ms=limit_ms - 1)
+    assert kinds_due(control, learner_ms=limit_ms) == [AbandonMove]
+
+
+@pytest.mark.parametrize(("failures", "limit_ms"), [(0, 90_000), (1, 180_000), (6, 3_600_000)])
+def test_a_rebuild_is_aborted_at_its_deadline(failures, limit_ms):
+    control = control_of(leaving="", c=LAGGING)
+    assert kinds_due(control, rebuilds={"c": Rebuild(limit_ms - 1, failures)}) == [Promote]
+    assert kinds_due(control, rebuilds={"c": Rebuild(limit_ms, failures)}) == [RemoveMember]
+
+
+def test_a_failed_master_waits_twenty_seconds_for_a_members_move():
+    control, failed = control_of(learner=MOVING, f=LAGGING), {"master-1"}
+    assert kinds_due(control, idle=failed, lost=failed, learner_ms=19_999) == [Promote]
+    assert kinds_due(control, idle=failed, lost=failed, learner_ms=20_000) == [Promote, MoveMaster]
+
+
+@pytest.mark.parametrize(("refused_ms", "host"), [(89_999, "c"), (90_000, "f")])
+def test_the_new_member_goes_once_the_old_one_has_stayed_for_ninety_seconds(refused_ms, host):
+    observed = ObservedHealth(refused_ms={RemoveMember("c"): refused_ms})
+    control = control_of(learner=MOVING, f=VOTER)
+    assert next_change(SIX_HOSTS, control, observed) == RemoveMember(host)
+
+
+def test_refused_changes_take_turns():
+    control = control_of(leaving="", b=LAGGING, f=DOWN)
+    for order in (Promote("b"), RemoveMember("f")), (RemoveMember("f"), Promote("b")):
+        observed = ObservedHealth(refused_ms=dict.fromkeys(order, 0))
+        assert next_change(SIX_HOSTS, control, observed) == order[0]

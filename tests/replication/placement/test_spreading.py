@@ -4,6 +4,7 @@ from random import Random
 
 import pytest
 
+from quarkparsec.replication.placement.backlog import LASTING_SHARE
 from quarkparsec.replication.placement.spreading import SpreadingPolicy
 from quarkparsec.types import Address
 from quarkparsec.wire.load import CoreUse, StorageTally
@@ -84,3 +85,67 @@ NEVER = {
 @pytest.mark.parametrize("name", NEVER)
 def test_nothing_else_spreads_a_contract(name):
     assert [chosen_under(seed, **NEVER[name])[1] for seed in range(3)] == [[]] * 3
+
+
+# --- each threshold at its value, and one beyond
+
+HOT, WARM = Address(b"\x11" * 20, 0), Address(b"\x22" * 20, 0)
+LESS = 2**-20
+
+
+def watched(*, uses=(1, 0, 0), idle=4, fill=0, words=(1_280, 0), others=0):
+    """The candidates after one second. Their slave changes 1,280 words, and two more slaves `others` each."""
+    scene = Scene(3)
+    for slave, use in zip(scene.topology.slaves, uses, strict=True):
+        scene.minute.cores.record_use(slave.name, CoreUse(use, idle), scene.topology)
+    scene.run(1, {shard: [calls(0.2)] for shard in range(3)}, epoch_ms=1_000, fill=fill)
+    changed = tuple((*token, count) for token, count in zip((HOT, WARM), words, strict=True))
+    for shard, tally in enumerate([StorageTally(1_280, changed), *[StorageTally(others, ())] * 2]):
+        scene.minute.add_storage(shard, tally)
+    policy = SpreadingPolicy(scene.minute)
+    policy.poll(scene.now_ms, scene.topology, (), has_backlog=True)
+    return policy.watched
+
+
+@pytest.mark.parametrize(
+    ("enough", "too_little"),
+    [
+        ({"idle": 2}, {"idle": 2 - LESS}),
+        ({"uses": (1, 0.625, 0.625), "idle": 0.75}, {"uses": (1.5, 1, 1), "idle": 0.75 - LESS}),
+        ({"uses": (1, 0.625, 0.625)}, {"uses": (1, 0.625, 0.625 + LESS)}),
+        ({"uses": (0.6, 0, 0)}, {"uses": (0.6 - LESS, 0, 0)}),
+        ({"uses": (0.8, 0, 0), "fill": 1}, {"uses": (0.8 - LESS, 0, 0), "fill": 1}),
+        ({"uses": (0.6, 0, 0), "fill": 0.8 - LESS}, {"uses": (0.6, 0, 0), "fill": 0.8}),
+        ({"others": 640}, {"others": 641}),
+        ({"words": (640, 0)}, {"words": (639, 0)}),
+        ({"words": (700, 10)}, {"words": (700, 9)}),
+    ],
+    ids=str,
+)
+def test_a_contract_is_a_candidate_from_each_threshold_on(enough, too_little):
+    assert len(watched(**enough)) == len(watched(**too_little)) + 1
+
+
+def is_chosen(times_ms, quiet_ms=()):
+    """Whether samples at these times choose a contract that limits the chain at all but the quiet ones."""
+    policy = SpreadingPolicy(None)
+    policy._limiting = lambda *_: {HOT: "slave-0"}
+    for now_ms in times_ms:
+        policy.poll(now_ms, None, (), has_backlog=now_ms not in quiet_ms)
+    return bool(policy.chosen)
+
+
+def test_a_load_must_last_a_whole_minute_without_a_gap_of_over_half_of_it():
+    assert is_chosen([0, 30_000, 60_000])
+    assert not is_chosen([0, 30_000, 59_999])
+    assert not is_chosen([0, 30_001, 60_000])
+    assert is_chosen([0, 30_000, 59_000, 60_000])
+    assert not is_chosen([0, 30_000, 59_001, 60_000])
+    assert is_chosen([0, 1_000, 31_000, 61_000], quiet_ms=[0])
+
+
+def test_a_load_may_rest_in_only_a_few_samples():
+    times_ms = [*range(0, 57_000, 3_000), 60_000]
+    allowed = len(times_ms) - round(LASTING_SHARE * len(times_ms))
+    assert is_chosen(times_ms, times_ms[1:][:allowed])
+    assert not is_chosen(times_ms, times_ms[1:][: allowed + 1])

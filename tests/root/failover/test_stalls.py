@@ -4,7 +4,14 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from quarkparsec.limits import STALL_MS
-from quarkparsec.root.failover.stalls import DiskHealthDetector
+from quarkparsec.root.failover.stalls import (
+    PAUSE_MS,
+    RECENT_MS,
+    DiskHealthDetector,
+    StallDetector,
+    is_outlier,
+)
+from quarkparsec.wire.health import DiskState
 
 
 def faults_of(probes_s):
@@ -56,3 +63,30 @@ def test_an_error_stays_until_a_probe_succeeds():
     assert (watch.poll(2).fault, watch.poll(2).refuses_writes) == ("it is read-only", True)
     watch.end_probe(3)
     assert not watch.poll(4).fault
+
+
+def test_only_a_gap_longer_than_a_pause_restarts_the_wait():
+    for gap_ms, waiting_ms in (PAUSE_MS, PAUSE_MS), (PAUSE_MS + 1, 0):
+        watch = DiskHealthDetector("slave-0", 0)
+        watch.begin_probe(0)
+        assert watch.poll(gap_ms).waiting_ms == waiting_ms
+
+
+def test_a_slow_probe_is_remembered_for_fifteen_seconds():
+    watch = DiskHealthDetector("slave-0", 0)
+    for began_ms, ended_ms in (0, 900), (900, 905):
+        watch.begin_probe(began_ms)
+        watch.end_probe(ended_ms)
+    assert [watch.poll(900 + RECENT_MS + later).latency_ms for later in (0, 1)] == [900, 5]
+
+
+def test_an_outlier_has_stalled_and_is_more_than_twice_as_slow_as_the_others():
+    assert is_outlier(DiskState("", STALL_MS), STALL_MS // 2 - 1)
+    assert not is_outlier(DiskState("", STALL_MS), STALL_MS // 2)
+    assert not is_outlier(DiskState("", STALL_MS - 1), 0)
+
+
+def test_a_position_stalls_exactly_at_the_limit():
+    detector = StallDetector()
+    found = [detector.poll(now_ms, {"a": 5}, 100) for now_ms in (7, 106, 107)]
+    assert found == [set(), set(), {"a"}]

@@ -138,3 +138,10 @@ def test_few_calls_and_calls_without_room_take_tickets():
     few = census_of((0, NO_GROUP, SUMMED_CALLS_MIN - 1))
     for census in {}, {0: few}, {0: census_of((0, 3, 99), room=0)}:
         assert plan_legs(census, [0], SHARDS, 0) == {}
+
+
+@pytest.mark.parametrize(
+    ("calls", "has_legs"), [(SUMMED_CALLS_MIN, True), (SUMMED_CALLS_MIN - 1, False)]
+)
+def test_legs_begin_at_exactly_the_least_number_of_calls(calls, has_legs):
+    assert bool(plan_legs({0: census_of((1, NO_GROUP, calls))}, [0], SHARDS, 0)) == has_legs

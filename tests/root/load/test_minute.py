@@ -5,8 +5,15 @@ from __future__ import annotations
 import tracemalloc
 
 from quarkparsec.root.load.advice import ROWS_MAX
-from quarkparsec.root.load.minute import CONTRACTS_MAX, SLOTS_MAX
-from quarkparsec.wire.load import OTHER_CONTRACTS, BusyContract, BusySlot
+from quarkparsec.root.load.minute import (
+    BUCKET_MS,
+    CONTRACTS_MAX,
+    SLOTS_MAX,
+    WINDOW_MS,
+    LastMinute,
+    Period,
+)
+from quarkparsec.wire.load import OTHER_CONTRACTS, BusyContract, BusySlot, Tally
 from tests.root.load.scenes import COIN, COUNTER, POOL, TREASURY, Scene, calls
 
 ENTRY = COIN + b"\xee" * 32
@@ -76,3 +83,26 @@ def test_the_second_minute_takes_no_more_memory_than_the_first():
     finally:
         tracemalloc.stop()
     assert second < 1.2 * first
+
+
+def test_a_bucket_covers_less_than_a_second_and_counts_for_less_than_a_minute():
+    minute = LastMinute(0)
+    for now_ms in (0, BUCKET_MS - 1, BUCKET_MS):
+        minute.add(now_ms, {})
+    assert [minute.whole(WINDOW_MS - earlier).epochs for earlier in (1, 0)] == [3, 1]
+
+
+def test_a_period_keeps_exactly_so_many_contracts_and_slots():
+    for contracts_max, slots_max in (3, 3), (2, 3), (3, 2):
+        period = Period()
+        for contract in (COIN, POOL, TREASURY):
+            period.count(0, Tally(contract, contract + bytes(32), 0, 1, 100))
+        period.trim(contracts_max, slots_max)
+        assert len(period.contracts.keys() - {OTHER_CONTRACTS}) == contracts_max
+        assert (len(period.slots_us), period.time_us) == (slots_max, 300)
+
+
+def test_a_burst_is_judged_over_two_seconds_and_no_more():
+    scene = Scene().run(2, {0: [calls(0.8)]}, epoch_ms=1_000)
+    scene.run(3, {0: [calls(0.1)]}, epoch_ms=1_000)
+    assert scene.minute.busiest(scene.now_ms).span_ms == 2_000

@@ -1,10 +1,11 @@
 """A token is spread under calls, pauses, splits and crashes. Its users see what they would on one plain shard."""
 
+from functools import cached_property
 from random import Random
 
 import pytest
 
-from quarkparsec.chain.live_spreading import Spreading, Stage
+from quarkparsec.chain.live_spreading import LAST_SLOT, Spreading, Stage
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import Rejected
@@ -27,6 +28,7 @@ from tests.simulation.lockstep.spreading import (
     KEY,
     TOKEN,
     Producer,
+    accounts_of,
     check_copy,
     exported_storage,
     follower_of,
@@ -174,6 +176,60 @@ def test_a_plain_contract_does_not_wait_for_a_shard_that_only_has_its_parts():
     producer.run(lambda: producer.progress.has_ended)
     check_ordinary(producer)
     assert exported_storage(follower_of(producer)) == expected
+
+
+def with_outbox(word_count):
+    """A producer that has copied everything, and has then paused until its outbox has so many words."""
+    producer, clients = Producer(genesis_with_token(2)), Clients()
+    producer.spread()
+    producer.step(100)
+    mints = [order(MINT, holder, 7) for holder in HOLDERS[: word_count - 1]]  # and the supply
+    producer.step(0, [clients.call(user(1), TOKEN, data) for data in mints])
+    assert len(accounts_of(producer).storage_in(1, outbox_of(TOKEN, KEY))) == word_count
+    return producer
+
+
+@pytest.mark.parametrize(("word_count", "steps"), [(2, 1), (3, 2), (4, 2), (6, 3), (10, 4)])
+def test_the_copy_is_complete_once_the_outbox_has_fewer_words_than_the_quota(word_count, steps):
+    producer, stages = with_outbox(word_count), []
+    expected = exported_storage(producer)
+    for _ in range(steps):
+        producer.step(3)
+        stages.append(producer.progress.stage)
+    assert stages == [Stage.COPYING] * (steps - 1) + [Stage.COPIED]
+    while not producer.progress.has_ended:
+        producer.step(3)
+    check_ordinary(producer)
+    assert exported_storage(follower_of(producer)) == expected
+
+
+def test_no_node_switches_while_the_outbox_has_words(monkeypatch):
+    def hasty(run, copy=SpreadingRun._copy.func):
+        amounts, progress = copy(run)
+        is_at_end = progress.quota and progress.cursor == LAST_SLOT
+        return amounts, progress._replace(stage=Stage.COPIED) if is_at_end else progress
+
+    planted = cached_property(hasty)
+    planted.__set_name__(SpreadingRun, "_copy")
+    monkeypatch.setattr(SpreadingRun, "_copy", planted)
+    with monkeypatch.context() as patch:
+        patch.setattr(SpreadingRun, "_check_all_is_sent", lambda _: None)
+        unchecked = with_outbox(7)
+        unchecked.step(3)
+        unchecked.step(3)
+    switch = unchecked.chain.head_number()
+    assert not unchecked.progress.is_plain
+    producer = with_outbox(7)
+    producer.step(3)
+    producer.quotas[:] = [3]
+    producer.run(lambda: producer.faults)
+    follower = Cluster(unchecked.genesis, new_disks(unchecked.genesis), follows=True)
+    follower.follow([unchecked.block(number) for number in range(1, switch)])
+    with pytest.raises(Violation, match="no liveness"):
+        follower.follow([unchecked.block(switch)])
+    for node in producer, follower:
+        assert "its partitions have every word" in str(node.faults[0])
+        assert node.chain.head_number() == switch - 1
 
 
 def test_the_copy_overtakes_a_contract_that_grows_faster_than_the_quota():

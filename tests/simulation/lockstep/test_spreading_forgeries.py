@@ -68,7 +68,7 @@ def scenes():
 
 def reason_against(scene, lie):
     """Return the fault that the evidence against a lying producer shows to a third node."""
-    with lie:
+    with lie, patch.object(SpreadingRun, "_check_all_is_sent"):  # a liar drops its own checks
         scene.block = produce(scene).block(scene.parent.number + 1)
     checker = ForgeryChecker(scene)
     assert checker.verdict(scene.block) == "evidence"

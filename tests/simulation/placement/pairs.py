@@ -128,7 +128,7 @@ class Trial(Hosts):
         return moments
 
     def _fingerprint(self):
-        """Attempts on a host that lets nobody in, or never catches up, are repeated for ever, but less and less often."""
+        """Attempts on a host that lets nobody in, or never catches up, are repeated for ever, but ever less often."""
         roster, entries, hopeless = self.roster, self.etcd.entries, self._hopeless
         reached = {host: entry.has_vote for host, entry in entries.items() if host not in hopeless}
         learner = (

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import pytest
 
+from quarkparsec.kernels.running import new_instance
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.native import events, host, table
 from quarkparsec.runners.evm.native.flushing import Flusher
@@ -236,6 +237,43 @@ def test_more_slots_than_the_table_has_rows_keep_their_words_and_their_warmth():
     with native():
         assert twice(code, gas=45 * 10**6) == expected
     assert [each.gas_used > 2_200 * count for each in expected[0] if each.status] == [True] * 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("free_rows", [0, 1, 2])
+def test_a_nearly_full_table_has_rows_for_a_callee_and_its_delegate(free_rows):
+    count = table.ROWS_MAX - free_rows
+    read_all = f"0 JUMPDEST DUP1 SLOAD POP 1 ADD DUP1 {count} GT {len(assemble('0'))} JUMPI"
+    scene = Scene()
+    scene.contract(
+        CONTRACTS[0], assemble(f"{read_all} 32 0 0 0 0 0x{DELEGATING.hex()} GAS CALL 32 0 RETURN")
+    )
+    scene.contract(DELEGATING, b"\xef\x01\x00" + CONTRACTS[1])
+    scene.contract(CONTRACTS[1], assemble(f"7 {returning(1)}"))
+    block = scene.block._replace(gas_limit=10**8)
+    with native():
+        call = scene.transaction(CONTRACTS[0], gas_limit=10**8)
+        done = execute(scene.working, call, KEY, block)
+    assert (done.output, scene.journal.faults) == ((7).to_bytes(32), [])
+
+
+@pytest.mark.parametrize(("gas", "status"), [(2_300, 0), (2_301, 1)])
+def test_a_store_needs_more_than_the_stipend(gas, status):
+    """The slot is warm, and keeps its word. Two pushes cost 4 gas."""
+    call = f"0 0 0 0 0x{CONTRACTS[1].hex()} {gas + 4} DELEGATECALL"
+    with native():
+        outcomes, _ = twice(f"0 SLOAD POP {call} {returning(1)}", "CALLVALUE CALLVALUE SSTORE")
+    assert [done.output for done in outcomes] == [status.to_bytes(32)] * 2
+
+
+def test_the_events_are_full_at_their_limits():
+    log = new_instance(events.Events)
+    log.count, log.logs.size = events.EVENTS_MAX - 1, events.LOG_BYTES_MAX - 1
+    assert not log.is_full()
+    log.count += 1
+    assert log.is_full()
+    log.count, log.logs.size = 0, events.LOG_BYTES_MAX
+    assert log.is_full()
 
 
 def requests_of(monkeypatch, *programs):

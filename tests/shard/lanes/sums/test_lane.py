@@ -7,8 +7,8 @@ import pytest
 
 from quarkparsec.chain.permissions import Permissions
 from quarkparsec.crypto.keccak import keccak
-from quarkparsec.errors import InvalidBlock
-from quarkparsec.shard.lanes.sums import borrower, lane, leg
+from quarkparsec.errors import InvalidBlock, InvariantBroken
+from quarkparsec.shard.lanes.sums import borrower, lane, leg, source
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import SENDER_LIST, SPREAD_ADDRESS, SWITCH_ON, part_of
 from quarkparsec.types import WORD_MAX
@@ -118,6 +118,103 @@ def test_a_call_with_too_many_keys_takes_a_ticket(monkeypatch):
 def test_a_call_with_too_much_code_takes_a_ticket(monkeypatch):
     monkeypatch.setattr(borrower, "FETCHED_CODE_BYTES_MAX", len(dapps.ROBOT_CODE) - 1)
     assert SummingShards().play((DAN, robot(*COUNT)), (CAT, PAYMENT)).ways == "ts"
+
+
+@pytest.mark.parametrize(("spare_bytes", "ways"), [(0, "ss"), (-1, "ts")])
+def test_all_the_codes_that_a_leg_borrows_count_together(spare_bytes, ways, monkeypatch):
+    shards = SummingShards()
+    limit = sum(len(dapps.ACCOUNTS[at].code) for at in (ROBOT, SPREAD_ROBOT)) + spare_bytes
+    monkeypatch.setattr(borrower, "FETCHED_CODE_BYTES_MAX", limit)
+    call = robot((Do.CALL, SPREAD_ROBOT), *COUNT)
+    assert shards.play((DAN, call), (CAT, PAYMENT)).ways == ways
+
+
+@pytest.mark.parametrize(("spare_bytes", "ways"), [(0, "ss"), (-1, "st")])
+def test_a_source_offers_a_quarter_of_a_frame(spare_bytes, ways, monkeypatch):
+    shards = SummingShards()
+    calls = shards.signed((ANN, PAYMENT), (ANN, PAYMENT))
+    size = sum(len(call.raw) for call in calls)
+    monkeypatch.setattr(source, "FRAME_BYTES_MAX", 4 * size + spare_bytes)
+    assert shards.play_signed(calls).ways == ways
+
+
+@pytest.mark.parametrize(("spare_wei", "ways"), [(0, "s"), (-1, "-")])
+def test_a_sender_needs_exactly_the_value_and_all_its_gas(spare_wei, ways):
+    shards = SummingShards()
+    (usual,) = shards.signed((ANN, robot()))
+    value = ETHER - usual.gas_limit * usual.max_fee_per_gas - spare_wei
+    assert shards.play((ANN, robot(), {"value": value})).ways == ways
+
+
+@pytest.mark.parametrize(("keys_max", "ways"), [(4, "s-"), (6, "ss")])
+def test_a_leg_takes_calls_until_their_keys_fill_half_of_the_table(keys_max, ways, monkeypatch):
+    """The first call is predicted to use its sender and its contract."""
+    monkeypatch.setattr(leg, "KEYS_MAX", keys_max)
+    intents = (ANN, robot(at=TWIN_ROBOT)), (USERS[0][1], robot(at=TWIN_ROBOT))
+    assert SummingShards().play(*intents).ways == ways
+
+
+@pytest.mark.parametrize(("spare_keys", "ways"), [(0, "s"), (-1, "t")])
+def test_a_run_on_guesses_may_fill_the_table(spare_keys, ways, monkeypatch):
+    """Its keys are the sender, the contract and the slots."""
+    monkeypatch.setattr(leg, "KEYS_MAX", 2 + 30 + spare_keys)
+    wide = robot(*[(Do.LOAD, slot) for slot in range(30)])
+    assert SummingShards().play((ANN, wide)).ways == ways
+
+
+def test_a_leg_closes_after_its_open_exchanges_and_ends_at_the_last_one(monkeypatch):
+    """Each link of the list takes one exchange."""
+
+    def play():
+        played = SummingShards().play((ANN, dapps.chase(1, 3), {"gas_limit": 200_000}))
+        return played.ways, played.exchanges
+
+    _, needed = play()
+    monkeypatch.setattr(lane, "OPEN_EXCHANGES", needed - 1)
+    assert play() == ("s", needed)
+    monkeypatch.setattr(lane, "OPEN_EXCHANGES", needed - 2)
+    assert play()[0] == "t"
+    monkeypatch.setattr(lane, "OPEN_EXCHANGES", needed)
+    monkeypatch.setattr(lane, "EXCHANGES_MAX", needed)
+    assert play() == ("s", needed)
+    monkeypatch.setattr(lane, "EXCHANGES_MAX", needed - 1)
+    assert play() == ("t", needed - 1)
+
+
+def test_a_leg_takes_a_call_whose_gas_limit_just_fits():
+    calls = [
+        leg.Call(call, 30_000, 0, 0) for call in SummingShards().signed(*[(ANN, PAYMENT)] * 2)
+    ]
+    needed = 30_000 + calls[1].transaction.gas_limit
+    assert lane._fitting([calls], needed, 1) == calls
+    assert lane._fitting([calls], needed - 1, 1) == calls[:1]
+
+
+def _adds_one_more(self):
+    key = max(self.sums, key=len)
+    self.sums[key] += self.is_complete
+
+
+def _keeps_an_outdated_run(self):
+    for call in self._calls if self.is_complete else ():
+        call.run.seen[max(call.run.seen, key=len)] += 1
+
+
+@pytest.mark.parametrize(
+    ("spoil", "symptom"),
+    [
+        (_adds_one_more, "what its calls have added"),
+        (_keeps_an_outdated_run, "earlier calls leave"),
+    ],
+)
+def test_a_leg_whose_sums_differ_from_its_runs_gets_into_no_block(spoil, symptom, monkeypatch):
+    def make_pass(self, *arguments, usual=leg.Leg.make_pass, **options):
+        usual(self, *arguments, **options)
+        spoil(self)
+
+    monkeypatch.setattr(leg.Leg, "make_pass", make_pass)
+    with pytest.raises(InvariantBroken, match=symptom):
+        SummingShards().play((ANN, PAYMENT))
 
 
 @pytest.mark.parametrize("step", [(Do.BALANCE, CAT.recipient), (Do.PAY, AWAY_ROBOT, 1)])

@@ -1,0 +1,20 @@
+"""An owner's answer fits into a message."""
+
+import pytest
+
+from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.sums import owner
+from quarkparsec.wire.sums import Promise, Standing
+from tests.shard.lanes.sums.dapps import ACCOUNTS, MINT, ROBOT, TWIN_ROBOT
+from tests.shard.lanes.sums.summing_shards import SummingShards
+
+
+@pytest.mark.parametrize(("spare_bytes", "sent"), [(1, [ROBOT, MINT]), (0, [ROBOT])])
+def test_codes_are_sent_once_and_until_they_reach_the_limit(spare_bytes, sent, monkeypatch):
+    monkeypatch.setattr(owner, "FETCHED_CODE_BYTES_MAX", len(ACCOUNTS[ROBOT].code) + spare_bytes)
+    shards = SummingShards()
+    context, state = shards.context(), shards._plain
+    draft = BlockDraft(context.working_state(state, state.place), context)
+    promise = Promise(1, Standing(1, 0, False, True), {}, [], [], [ROBOT, TWIN_ROBOT, MINT])
+    (answer,) = owner.Owner(draft, 1).answer([promise])
+    assert answer.codes == [ACCOUNTS[contract].code for contract in sent]
