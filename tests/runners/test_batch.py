@@ -219,6 +219,16 @@ def test_a_call_on_words_is_a_batch_up_to_the_gas_of_one(further_gas, is_batched
     assert noted == [1] * is_batched
 
 
+@pytest.mark.parametrize(("executed", "allowed"), [(15, 1), (16, 2)])
+def test_a_function_may_abort_one_batch_and_one_more_for_every_sixteen_calls(executed, allowed):
+    aborts, call, found = batch.BatchAborts(), Scene().transaction(CONTRACTS[0]), []
+    aborts.note(executed, None)
+    for _ in range(allowed + 1):
+        aborts.note(0, call)
+        found.append(aborts.excludes(call))
+    assert found == [False] * allowed + [True]
+
+
 def takes_any_word(self, recipient, slot):
     return self._state.shard.word(self._state.shard.row(recipient), slot)
 

@@ -239,11 +239,11 @@ def test_more_slots_than_the_table_has_rows_keep_their_words_and_their_warmth():
     assert [each.gas_used > 2_200 * count for each in expected[0] if each.status] == [True] * 2
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("free_rows", [0, 1, 2])
 def test_a_nearly_full_table_has_rows_for_a_callee_and_its_delegate(free_rows):
+    """Transient slots fill it, because they make no events, whose flush would empty it."""
     count = table.ROWS_MAX - free_rows
-    read_all = f"0 JUMPDEST DUP1 SLOAD POP 1 ADD DUP1 {count} GT {len(assemble('0'))} JUMPI"
+    read_all = f"0 JUMPDEST DUP1 TLOAD POP 1 ADD DUP1 {count} GT {len(assemble('0'))} JUMPI"
     scene = Scene()
     scene.contract(
         CONTRACTS[0], assemble(f"{read_all} 32 0 0 0 0 0x{DELEGATING.hex()} GAS CALL 32 0 RETURN")

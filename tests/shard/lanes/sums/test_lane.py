@@ -2,16 +2,19 @@
 
 from itertools import permutations, product
 from random import Random
+from unittest.mock import MagicMock
 
 import pytest
 
 from quarkparsec.chain.permissions import Permissions
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidBlock, InvariantBroken
+from quarkparsec.limits import RESEND_MS
 from quarkparsec.shard.lanes.sums import borrower, lane, leg, source
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.spreading import SENDER_LIST, SPREAD_ADDRESS, SWITCH_ON, part_of
 from quarkparsec.types import WORD_MAX
+from quarkparsec.wire.load import LegPlan
 from quarkparsec.wire.sums import Promise
 from tests.plants import Symptom, expect
 from tests.shard import shuffling
@@ -156,7 +159,7 @@ def test_a_leg_takes_calls_until_their_keys_fill_half_of_the_table(keys_max, way
 
 @pytest.mark.parametrize(("spare_keys", "ways"), [(0, "s"), (-1, "t")])
 def test_a_run_on_guesses_may_fill_the_table(spare_keys, ways, monkeypatch):
-    """Its keys are the sender, the contract and the slots."""
+    """The keys are the sender, the contract and the slots."""
     monkeypatch.setattr(leg, "KEYS_MAX", 2 + 30 + spare_keys)
     wide = robot(*[(Do.LOAD, slot) for slot in range(30)])
     assert SummingShards().play((ANN, wide)).ways == ways
@@ -188,6 +191,15 @@ def test_a_leg_takes_a_call_whose_gas_limit_just_fits():
     needed = 30_000 + calls[1].transaction.gas_limit
     assert lane._fitting([calls], needed, 1) == calls
     assert lane._fitting([calls], needed - 1, 1) == calls[:1]
+
+
+def test_a_request_is_resent_once_it_has_waited_for_its_time():
+    tickets, plan = MagicMock(), LegPlan((1,), (1,), 1)
+    open_round = MagicMock(**{"lane_router.shard_id": 0, "source.deal.return_value": {1: []}})
+    open_round.work.draft.context.fork = "prague"
+    source_only = lane.SumLane(open_round, plan, tickets)
+    times_ms = 5, 4 + RESEND_MS, 5 + RESEND_MS, 6 + RESEND_MS
+    assert [len(source_only.step(now_ms, [])) for now_ms in times_ms] == [1, 0, 1, 0]
 
 
 def _adds_one_more(self):
