@@ -74,3 +74,9 @@ def test_only_an_instance_of_the_usual_size_is_lent_again(further_bytes, is_kept
         assert len(first.data) >= room
     with borrowed(Buffer, room) as second:
         assert (second is first) == is_kept
+
+
+@pytest.mark.parametrize("number", [-1, 0, 255, 256])
+def test_a_number_is_packed_whether_or_not_it_fits_a_byte(number):
+    (buffer := buffer_of(16)).pack_number(number)
+    assert msgpack.decode(buffer.since(0)) == number

@@ -118,6 +118,18 @@ def test_an_access_may_reach_the_last_byte_of_its_memory_and_no_further(body, la
             run(last + 1, bytes(3))
 
 
+def test_a_byte_holds_255_and_an_argument_64_bits():
+    kernel = new_instance(
+        compiled(program("self.number = a\nself.data[0] = len(given)\nreturn 0"))
+    )
+    for edge, beyond in (-(2**63), -(2**63) - 1), (2**63 - 1, 2**63):
+        assert (kernel.run(edge, bytes(255)), kernel.number, kernel.data[0]) == (0, edge, 255)
+        with pytest.raises(OverflowError):
+            kernel.run(beyond, b"")
+    with pytest.raises(ValueError, match="in the kernel"):
+        kernel.run(0, bytes(256))
+
+
 def test_a_kernel_may_call_itself_256_times():
     kernel = new_instance(compiled(program("return 1 + self.run(a - 1, given) if a else 0")))
     assert kernel.run(256, b"") == 256

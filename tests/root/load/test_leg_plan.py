@@ -5,6 +5,7 @@ from functools import cache
 from random import Random
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.root.load.leg_plan import SUMMED_CALLS_MIN, plan_legs
 from quarkparsec.wire.load import NO_GROUP, SEVERAL_GROUPS, Census
@@ -145,3 +146,21 @@ def test_few_calls_and_calls_without_room_take_tickets():
 )
 def test_legs_begin_at_exactly_the_least_number_of_calls(calls, has_legs):
     assert bool(plan_legs({0: census_of((1, NO_GROUP, calls))}, [0], SHARDS, 0)) == has_legs
+
+
+@pytest.mark.parametrize(("senders", "share"), [(0, 0.1), (9, 0.1), (10, 0.1), (30, 0.25)])
+def test_tickets_get_their_share_of_the_senders_but_at_least_a_tenth(senders, share):
+    census = replace(census_of((1, NO_GROUP, 90)), ticket_senders=senders)
+    assert plan_legs({0: census}, [0], SHARDS, 0)[0].ticket_share == share
+
+
+@pytest.mark.parametrize(("reserved", "room"), [(299, 301), (300, 300), (301, 300), (900, 300)])
+def test_other_transactions_reserve_at_most_half_of_a_leg(reserved, room):
+    census = census_of((1, NO_GROUP, 1_000), reserved={0: reserved * GAS})
+    given = plan_legs({0: census}, [0], [0], 0)[0].free_gas[0]
+    assert given == pytest.approx(room * GAS, abs=ROUNDING)
+
+
+@pytest.mark.parametrize(("calls", "legs"), [(300, 1), (301, 2)])
+def test_a_further_shard_gets_a_leg_once_the_others_would_be_over_half_full(calls, legs):
+    assert len(plan_legs({0: census_of((1, NO_GROUP, calls))}, [0], SHARDS, 0)[0].legs) == legs

@@ -312,6 +312,13 @@ def test_the_host_undoes_a_callee_by_itself_and_keeps_its_table(ending, monkeypa
     assert [(done.output, done.logs) for done in outcomes] == [(bytes(32), ())] * 2
 
 
+@pytest.mark.parametrize(("count", "frees"), [(table.ROWS_MAX - 1, 0), (table.ROWS_MAX, 1)])
+def test_the_table_is_kept_while_it_has_two_free_rows(count, frees, monkeypatch):
+    read_all = f"0 JUMPDEST DUP1 TLOAD POP 1 ADD DUP1 {count} GT {len(assemble('0'))} JUMPI"
+    _, (first, _) = requests_of(monkeypatch, read_all)
+    assert first.count(host.FREE_CAPACITY) == frees
+
+
 def test_the_table_outlasts_payments_and_precompiled_contracts(monkeypatch):
     pay = f"0 0 0 0 1 0x{NOBODY.hex()} GAS CALL POP"
     _, (_, again) = requests_of(monkeypatch, f"0 0 32 0 2 GAS STATICCALL {pay} {READ}")

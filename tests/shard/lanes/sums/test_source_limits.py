@@ -92,3 +92,15 @@ def test_only_a_heavy_call_that_does_not_settle_is_ranked(gas, is_ranked):
     source = source_with([call_of(1, Fate.UNSETTLED, gas)])
     source._fall_back(source._calls)
     assert source._work.learn.called == is_ranked
+
+
+@pytest.mark.parametrize(
+    ("gas_left", "leg_gas", "room"),
+    [(10**6, 0, 960_000), (10**6, 959_999, 959_999), (10**6, 960_001, 960_000)],
+)
+def test_a_leg_is_planned_within_both_its_block_and_its_time(gas_left, leg_gas, room):
+    source = source_with([])
+    source._work.draft.gas_left, source._caches.leg_gas = gas_left, leg_gas
+    source._work.draft.context.base_fee = 0
+    source.take_census()
+    assert source.census.room == room
