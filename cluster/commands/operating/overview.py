@@ -114,9 +114,9 @@ def _survival_lines(view: Findings) -> Iterator[Text]:
 
 
 def _autopilot_rows(view: Findings, now_s: float) -> Iterator[tuple[str, str]]:
-    """Yield the rows for the autopilot, unless a single machine has never used it, and for contracts being spread."""
+    """Yield the rows for the autopilot, unless it has nothing to say on a single machine, and for spreading."""
     autopilot = view.autopilot
-    if autopilot and (autopilot.on or autopilot.steps or len(view.hosts) > 1):
+    if autopilot and (autopilot.on or autopilot.steps or autopilot.waiting or len(view.hosts) > 1):
         for number, line in enumerate(autopilot_lines(autopilot, now_s, STEPS_SHOWN)):
             yield "" if number else "autopilot", line
     for number, line in enumerate(spreading_lines(view.spreading) if view.spreading else ()):

@@ -391,3 +391,10 @@ def test_a_weekly_full_backup_is_not_old_while_the_blocks_since_are_stored(gap_e
     backup |= {"gapEnd": gap_end, "encrypted": False, "trouble": None}
     view = cluster() | {"lastBackup": hex(NOW_S - 3 * 86_400), "backup": backup}
     assert ("backup is 3 d old" in str(warnings(view, NOW_S))) == is_old
+
+
+def test_a_wait_is_shown_even_where_the_autopilot_has_never_run() -> None:
+    paused = {"on": False, "steps": [], "waiting": None}
+    assert "autopilot" not in drawn(cluster(1) | {"autopilot": paused})
+    waiting = paused | {"waiting": "the split needs a root block"}
+    assert "waiting: the split needs a root block" in drawn(cluster(1) | {"autopilot": waiting})
