@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.runners.patterns.pattern import Amount
 from quarkparsec.runners.patterns.word_runner import WordRun
-from tests.runners.patterns.test_study import pattern_of
+from tests.runners.patterns.studied import pattern_of
 from tests.runners.scene import Scene, recipient
 
 CALL = Scene().transaction(recipient(1))

@@ -5,19 +5,8 @@ from unittest.mock import Mock
 import pytest
 
 from quarkparsec.runners.patterns.study import COUNTER_STEP_MAX, PROBES_MAX, Study
-from quarkparsec.state.missing import StaleCopies
-from quarkparsec.state.word_table import WordTable
-from tests.runners.assembler import assemble
-from tests.runners.scene import Scene, recipient
-
-
-def pattern_of(code):
-    scene = Scene()
-    for number in range(2, 6):
-        scene.contract(recipient(number), assemble("STOP"))
-    contract = scene.contract(recipient(1), assemble(code))
-    table = WordTable(scene.working.shard, StaleCopies(), {})
-    return Study(scene.transaction(contract), table, scene.block).pattern()
+from tests.runners.patterns.studied import pattern_of
+from tests.runners.scene import recipient
 
 
 @pytest.mark.parametrize("count", [PROBES_MAX, PROBES_MAX + 1])
