@@ -10,6 +10,8 @@ import subprocess
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+from packaging.requirements import Requirement
+
 from tests.settings import amount, setting
 from tests.tiers import ROOT, TESTS, all_files
 from tests.tiers.costs import cost_of
@@ -49,9 +51,21 @@ def additions(clone=ROOT):
         "ls-files", "--others", "--exclude-standard"
     )
     commits = git("log", "--name-only", "--format=%x00", f"{base}..HEAD", "--").split("\0")
-    runs_lowest = bool(git("diff", "--name-only", "-G[>=]=", base, "--", "setup.cfg"))
+    setups = git("show", f"{base}:setup.cfg"), (clone / "setup.cfg").read_text()
+    runs_lowest = _requirements_here(setups[0]) != _requirements_here(setups[1])
     wanted = nearest_tests([each.split() for each in (uncommitted, *commits)])
     return Additions(*within(BUDGET_CPU_S - runs_lowest * LOWEST_CPU_S, wanted), runs_lowest)
+
+
+def _requirements_here(setup):
+    """The versions that the text of a setup.cfg asks for on this machine. Other machines' can't be tried here."""
+    lines = (line.partition("#")[0].strip() for line in setup.splitlines())
+    wanted = [Requirement(line) for line in lines if re.match(r"[\w.\[\]-]+[>=]=", line)]
+    return {
+        (requirement.name, requirement.specifier)
+        for requirement in wanted
+        if requirement.marker is None or requirement.marker.evaluate()
+    }
 
 
 def nearest_tests(changes):
