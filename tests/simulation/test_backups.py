@@ -64,7 +64,7 @@ PLANTED = {
 }
 
 
-@pytest.mark.parametrize("seed", range(amount("BACKUP_SEEDS", 60, quick=2)))
+@pytest.mark.parametrize("seed", range(amount("BACKUP_SEEDS", 60, gate=8)))
 def test_what_was_reported_as_stored_can_be_restored(seed):
     run_sequence(seed)
 
