@@ -180,9 +180,8 @@ class DevChain:
             self._check(candidate)
         check_roles(transaction, self.pools.of_shard[shard_id].rules, self._source(shard_id))
         self._pending = None
-        self.pools.add(
-            candidate, self._account(shard_id, transaction.sender), Epoch(self.head.number + 1)
-        )
+        sender, base_fee = self._account(shard_id, transaction.sender), self._plan(0).base_fee
+        self.pools.add(candidate, sender, Epoch(self.head.number + 1), base_fee)
 
     def _waits_for_base_fee(self, plan: EpochPlan) -> bool:
         """Return whether a pending transaction is only held back by the base fee of `plan`."""

@@ -38,10 +38,14 @@ class Pools:
         """Return the shard of the sender of `candidate`."""
         return shard_of(candidate.transaction.origin_key, len(self.of_shard))
 
-    def add(self, candidate: Candidate, sender: Account | None, epoch: Epoch) -> None:
-        """Add `candidate` to the txpool of its sender's shard. Raises Rejected."""
+    def add(
+        self, candidate: Candidate, sender: Account | None, epoch: Epoch, base_fee: Wei
+    ) -> None:
+        """Add `candidate` to the txpool of its sender's shard. `base_fee` is the next block's. Raises Rejected."""
         self._arrivals += 1
-        self.of_shard[self.shard_of(candidate)].add(candidate, sender, self._arrivals, epoch)
+        self.of_shard[self.shard_of(candidate)].add(
+            candidate, sender, self._arrivals, epoch, base_fee
+        )
 
     def check_price(self, transaction: Transaction, base_fee: Wei, price_min: int) -> None:
         """Raise Rejected if `transaction` is inadmissible, or offers less than `base_fee` or `price_min`.

@@ -218,14 +218,14 @@ class ShardMachine:
         pool, state, epoch = self.pool, self.shard_state, self.coming_head.next_epoch
         if isinstance(self._state, Idle):  # during a round, its block may include them
             pool.expire(now_ms)
-        refusals, senders = [], []
+        refusals, senders, base_fee = [], [], self.root_head.base_fee
         for candidate in candidates:
             transaction = candidate.transaction
             try:
                 if transaction.to_key is not None or not state.place.owns(transaction.origin_key):
                     self._check_keys(transaction)
                 check_roles(transaction, pool.rules, state)
-                pool.add(candidate, state.account(transaction.sender), now_ms, epoch)
+                pool.add(candidate, state.account(transaction.sender), now_ms, epoch, base_fee)
             except Rejected as refusal:
                 refusals.append(str(refusal))
             else:

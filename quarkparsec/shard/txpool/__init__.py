@@ -1,7 +1,8 @@
 """A shard's txpool (mempool): which transactions it admits, drops when it is full, and offers to a block.
 
-pool           admission, replacement, eviction, and the reasons for recent drops
+pool           admission, replacement, and the reasons for recent drops
 rules          the checks for admission
+eviction       what gives way in a full pool
 pooled         a pooled transaction, and its label for the ordering machine
 account_queue  one sender's pending and queued transactions
 heads          an index of each sender's next transaction

@@ -91,14 +91,16 @@ class AccountQueue:
         return self.pending_cost - (held.cost if held else 0)
 
     def replace(self, held: Pooled, item: Pooled) -> None:
-        """Put `item` in the place of `held`, which has the same nonce."""
+        """Put `item` in the place of `held`, which has the same nonce. If it costs less, the money that it frees may
+        make later transactions pending.
+        """
         nonce = item.nonce
         if nonce < self.next_nonce:
             self.pending[nonce - self.nonce] = item
             self.pending_cost += item.cost - held.cost
         else:
             self.queued[self._queued_index(nonce)] = item
-            self._promote()
+        self._promote()
 
     def append(self, item: Pooled) -> bool:
         """Append `item` to the pending transactions if it has the next nonce, the balance covers it, and none is

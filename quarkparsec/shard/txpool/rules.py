@@ -239,9 +239,14 @@ def is_raised(held: Transaction, transaction: Transaction, limits: Limits) -> bo
     """Return whether `transaction` raises both the fee cap and the tip of `held` by the price bump in `limits`. That
     is enough to replace it on any chain.
     """
-    factor = 100 + limits.price_bump_percent
+    percent = limits.price_bump_percent
     return (
-        transaction.max_fee_per_gas * 100 >= held.max_fee_per_gas * factor
-        and transaction.max_priority_fee_per_gas * 100 >= held.max_priority_fee_per_gas * factor
+        transaction.max_fee_per_gas >= _bumped(held.max_fee_per_gas, percent)
+        and transaction.max_priority_fee_per_gas >= _bumped(held.max_priority_fee_per_gas, percent)
         and transaction.max_fee_per_gas > held.max_fee_per_gas
     )
+
+
+def _bumped(price: int, percent: int) -> int:
+    """Return `price` raised by `percent`. As in geth, that is rounded down, but a raise is at least one wei."""
+    return price + max(1, price * percent // 100) if price and percent else price
