@@ -5,6 +5,7 @@ That library trusts a file's fields, so they are checked here first.
 
 from __future__ import annotations
 
+import hashlib
 import re
 from collections.abc import Iterable
 from typing import Annotated, Final, Literal
@@ -19,8 +20,21 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 SCRYPT_WORK_MAX: Final = 2**23
 """The highest scrypt cost n × r × p: four times geth's. It takes up to 1 GiB of memory, and some seconds."""
 
+SCRYPT_BLOCKS_MAX: Final = 2_048
+"""The highest r × p: forty times that of geth's light keystores. Whatever n is, scrypt first derives that many blocks
+from the password, in a time that grows with their square. These take half a second."""
+
+SCRYPT_SALT_WORK_MAX: Final = 2**23
+"""The highest r × p × the bytes of the salt, which scrypt hashes four times for each block. Wallets write 32."""
+
 PBKDF2_ROUNDS_MAX: Final = 10_000_000
 """The most PBKDF2 rounds: ten times what eth-keyfile writes. They take some seconds."""
+
+_USED_KEY_BYTES: Final = 32
+"""What a keystore uses of its derived key. The first bytes are the same for any `dklen`."""
+
+_HMAC_BLOCK_BYTES: Final = 64
+"""HMAC-SHA256 replaces a longer key by its hash (RFC 2104)."""
 
 _SECTION: Final = re.compile(rb'"crypto"(?=\s*:)', re.IGNORECASE)
 """Matches the key "crypto" in any case, because ethers and early versions of geth write "Crypto"."""
@@ -44,6 +58,14 @@ class _ScryptParameters(_KdfParameters):
     def __post_init__(self) -> None:
         if self.n < 2 or self.n.bit_count() != 1 or self.n * self.r * self.p > SCRYPT_WORK_MAX:
             raise ValueError(f"n must be a power of two, and n × r × p at most {SCRYPT_WORK_MAX}")
+        blocks, salt_bytes = self.r * self.p, len(self.salt.removeprefix("0x")) // 2
+        if blocks > SCRYPT_BLOCKS_MAX:
+            raise ValueError(f"r × p must be at most {SCRYPT_BLOCKS_MAX}")
+        if blocks * salt_bytes > SCRYPT_SALT_WORK_MAX:
+            raise ValueError(
+                f"the salt has {salt_bytes} bytes, but with this r and p it may have "
+                f"at most {SCRYPT_SALT_WORK_MAX // blocks}"
+            )
 
 
 class _Pbkdf2Parameters(_KdfParameters):
@@ -92,7 +114,8 @@ def decrypt(text: bytes, name: str, passwords: Iterable[bytes]) -> bytes:
         raise InvalidInput(f"{name} is a damaged or unsupported keystore: {error}") from None
     from eth_keyfile.keyfile import decode_keyfile_json  # it takes half a second to load
 
-    for password in passwords:
+    store.crypto.kdfparams.dklen = _USED_KEY_BYTES  # PBKDF2 repeats all rounds for further bytes
+    for password in map(_hmac_key, passwords):
         try:
             # Early versions of geth left out a key's leading zeros.
             key = decode_keyfile_json(msgspec.to_builtins(store), password).rjust(32, b"\0")
@@ -108,3 +131,10 @@ def decrypt(text: bytes, name: str, passwords: Iterable[bytes]) -> bytes:
             raise InvalidInput(f"{name} is a damaged keystore: its key doesn't match its address")
         return key
     raise InvalidInput(f"wrong password for {name}, or the keystore is damaged")
+
+
+def _hmac_key(password: bytes) -> bytes:
+    """Return a short password that derives the same key as `password`. scrypt would hash a long one again for each
+    block.
+    """
+    return hashlib.sha256(password).digest() if len(password) > _HMAC_BLOCK_BYTES else password

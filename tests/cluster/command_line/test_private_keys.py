@@ -1,12 +1,14 @@
 """Every command takes a keystore in place of a private key, as people save it, and explains what is wrong."""
 
+import hashlib
 import json
 import unicodedata
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from click.testing import CliRunner
-from eth_keyfile import create_keyfile_json
+from eth_keyfile import create_keyfile_json, keyfile
 
 from cluster.command_line.private_keys import PROMPT, Password, parse_key, read_key, read_secret
 from cluster.commands.entry import main
@@ -79,6 +81,84 @@ def test_both_kinds_of_keystores_open_with_any_password(kdf, words):
 def test_a_damaged_or_absurd_keystore_is_explained(old, new, reason):
     with pytest.raises(InvalidInput, match=reason):
         parse_key(OF_CAST.replace(old, new).encode(), "it", RIGHT)
+
+
+def keystore_with(kdf, salt_bytes=32, dklen=32, **costs):
+    store = json.loads(OF_CAST)
+    costs |= {"prf": "hmac-sha256"} if kdf == "pbkdf2" else {}
+    parameters = {"salt": "ab" * salt_bytes, "dklen": dklen, **costs}
+    store["crypto"] |= {"kdf": kdf, "kdfparams": parameters}
+    return json.dumps(store).encode()
+
+
+@pytest.fixture
+def derive(monkeypatch):
+    """Takes the place of both functions that derive a key, so that no password fits."""
+    derive = Mock(return_value=bytes(32))
+    for name in ("_derive_scrypt_key", "_derive_pbkdf_key"):
+        monkeypatch.setattr(keyfile, name, derive)
+    return derive
+
+
+@pytest.mark.parametrize(
+    ("kdf", "most", "beyond", "reason"),
+    [
+        ("scrypt", {"n": 2**20, "r": 8, "p": 1}, {"r": 9}, "n × r × p at most 8388608"),
+        ("scrypt", {"n": 2, "r": 256, "p": 1}, {"r": 257}, r"<= 256.*\.r"),
+        ("scrypt", {"n": 2, "r": 1, "p": 256}, {"p": 257}, r"<= 256.*\.p"),
+        ("scrypt", {"n": 2, "r": 8, "p": 256}, {"r": 10, "p": 205}, "r × p must be at most 2048"),
+        (
+            "scrypt",
+            {"n": 2, "r": 8, "p": 256, "salt_bytes": 4_096},
+            {"salt_bytes": 4_097},
+            "the salt has 4097 bytes, but with this r and p it may have at most 4096",
+        ),
+        ("scrypt", {"n": 2, "r": 1, "p": 1, "dklen": 64}, {"dklen": 65}, "<= 64.*dklen"),
+        ("pbkdf2", {"c": 10_000_000}, {"c": 10_000_001}, "<= 10000000"),
+        ("pbkdf2", {"c": 1, "dklen": 64}, {"dklen": 65}, "<= 64.*dklen"),
+        ("pbkdf2", {"c": 1, "dklen": 32}, {"dklen": 31}, ">= 32.*dklen"),
+    ],
+)
+def test_a_keystore_beyond_a_limit_is_refused_before_any_work(kdf, most, beyond, reason, derive):
+    with pytest.raises(InvalidInput, match=reason):
+        parse_key(keystore_with(kdf, **most | beyond), "it", RIGHT)
+    assert not derive.called
+    with pytest.raises(InvalidInput, match="wrong password"):
+        parse_key(keystore_with(kdf, **most), "it", RIGHT)
+    assert derive.called
+
+
+@pytest.mark.parametrize(
+    ("kdf", "costs"),
+    [
+        pytest.param("scrypt", {"n": 2**18, "r": 8, "p": 1}, id="geth and Besu"),
+        pytest.param("scrypt", {"n": 2**12, "r": 8, "p": 6}, id="geth --lightkdf"),
+        pytest.param("scrypt", {"n": 2**17, "r": 8, "p": 1}, id="ethers"),
+        pytest.param("scrypt", {"n": 2**18, "r": 1, "p": 8}, id="the specification's example"),
+        pytest.param("pbkdf2", {"c": 1_000_000}, id="eth-keyfile"),
+    ],
+)
+def test_the_costs_that_wallets_choose_are_within_the_limits(kdf, costs, derive):
+    with pytest.raises(InvalidInput, match="wrong password"):
+        parse_key(keystore_with(kdf, **costs), "it", RIGHT)
+    assert derive.called
+
+
+def test_neither_a_long_password_nor_a_long_derived_key_adds_work(derive):
+    password = b"x" * 2**20
+    with pytest.raises(InvalidInput, match="wrong password"):
+        parse_key(keystore_with("pbkdf2", c=1, dklen=64), "it", Password(password))
+    ((parameters, given),) = [call.args for call in derive.call_args_list]
+    assert (parameters["dklen"], given) == (32, hashlib.sha256(password).digest())
+
+
+@pytest.mark.parametrize("kdf", ["scrypt", "pbkdf2"])
+@pytest.mark.parametrize("length", [64, 65])
+def test_a_keystore_with_a_long_password_and_a_long_derived_key_opens(kdf, length, monkeypatch):
+    monkeypatch.setattr(keyfile, "DKLEN", 64)
+    store = create_keyfile_json(KEY, b"x" * length, kdf=kdf, iterations=2)
+    assert store["crypto"]["kdfparams"]["dklen"] == 64
+    assert parse_key(json.dumps(store).encode(), "it", Password(b"x" * length)) == KEY
 
 
 def test_only_a_terminal_is_asked_for_the_password(monkeypatch):
