@@ -31,14 +31,13 @@ from quarkparsec.chain.rules import USUAL_PERMISSIONS, rules_in_force
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Corrupt, InvalidInput, PrunedHistory
 from quarkparsec.maintenance.audit.all_accounts import AllAccounts
-from quarkparsec.maintenance.audit.tables import oldest_readable_state
 from quarkparsec.primitives.progress import Track
 from quarkparsec.primitives.store import Reader
 from quarkparsec.root.store import RootStore
 from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.history import value_as_of
-from quarkparsec.state.stored import decode_account, read_code
+from quarkparsec.state.stored import decode_account, read_code, read_oldest
 from quarkparsec.state.tables import account_key
 from quarkparsec.types import (
     Address,
@@ -71,7 +70,8 @@ class Export:
         head = chain.head().number
         if number is not None and number > head:
             raise InvalidInput(f"there is no block {number:,}; the latest is {head:,}")
-        oldest = max(genesis.first_block, oldest_readable_state(chain, shards))
+        # A split loses no history: each half keeps that of the accounts which it owns now.
+        oldest = max(genesis.first_block, chain.oldest(), *map(read_oldest, shards.values()))
         if number is not None and number < oldest:
             raise PrunedHistory(
                 f"the state of block {number:,} can't be exported: only those from block {oldest:,} on are kept whole"
@@ -242,7 +242,7 @@ class Export:
         """Yield the predeploys of `section` that still have their code. A development chain's user can replace it."""
         for name in (name for name in section if name != COMMENT):
             recipient = read_address(name)
-            shard_id = shard_of(home_key(recipient), self.block.shard_count)
+            shard_id = shard_of(home_key(recipient), len(self._shards))
             reader = self._shards[shard_id]
             encoded = value_as_of(reader, account_key(recipient), self.block.number)
             account = None if encoded is None else decode_account(encoded)
