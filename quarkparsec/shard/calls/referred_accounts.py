@@ -16,6 +16,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.chain.transaction import Transaction
+from quarkparsec.crypto.keccak import EMPTY_HASH
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.replay import run_lanes
@@ -27,7 +28,7 @@ from quarkparsec.shard.queries.accounts import Lend
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.copies import account_of
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
-from quarkparsec.types import Address, Epoch, Lane, Recipient, ShardId, ShardKey, home_key
+from quarkparsec.types import Address, Epoch, Hash32, Lane, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.borrowing import EntryCopy
 
 _PAYING: Final = {
@@ -49,7 +50,26 @@ class _Order(NamedTuple):
 
 _START: Final = _Order(0, 0, 0)
 
-_Change = tuple[_Order, BalanceAndNonce]
+
+class RemoteAccount(NamedTuple):
+    """Another shard's account at one moment of a block."""
+
+    balance: int = 0
+    nonce: int = 0
+    code_hash: Hash32 = EMPTY_HASH
+
+    @classmethod
+    def of(cls, copy: EntryCopy) -> RemoteAccount:
+        """Read the account in `copy`; a blank one if that is empty, or only says in which shard the account lives."""
+        account = None if copy.is_reference else account_of(copy)
+        return cls() if account is None else cls(account.balance, account.nonce, account.code_hash)
+
+    @property
+    def balance_and_nonce(self) -> BalanceAndNonce:
+        return BalanceAndNonce(self.balance, self.nonce)
+
+
+_Change = tuple[_Order, RemoteAccount]
 
 
 class ReferredAccounts:
@@ -67,21 +87,34 @@ class ReferredAccounts:
         self._draft: Final = draft
         self._participants: Final = participants
         self._out_of_time: Final = out_of_time
-        self._endpoints: Final[dict[Address, tuple[BalanceAndNonce, BalanceAndNonce, bool]]] = {}
+        self._endpoints: Final[dict[Address, tuple[RemoteAccount, RemoteAccount, bool]]] = {}
         self._replays: Final[dict[ShardId, _OtherShardReplay]] = {}
 
-    def code(self, contract: Address) -> bytes:
-        return self._past.after.code_of(contract)
+    def code(self, account: Address, code_hash: Hash32) -> bytes:
+        return self._past.code(account, code_hash)
+
+    def unused_code(self, recipient: Recipient) -> bytes:
+        address = self.address_of(recipient)
+        first, last, _ = self._before_and_after(address)
+        # Every change of a code raises the nonce.
+        account = first if first.nonce == last.nonce else self.at(address)
+        return self.code(address, account.code_hash)
+
+    def address_of(self, recipient: Recipient) -> Address:
+        """Return `recipient` with its shard key: its home key, unless the home has a forwarding pointer."""
+        copy = self._past.after.lend(Lend(recipient, home_key(recipient), self._past.number))
+        account = account_of(copy)
+        return Address(recipient, home_key(recipient) if account is None else account.shard_key)
 
     def balance_and_nonce(self, recipient: Recipient) -> BalanceAndNonce | None:
         """Return the balance and nonce of `recipient` before the draft's next transaction; None if a transaction
         would have to borrow that account to use it.
         """
         address = self._address(recipient)
-        return None if address is None else self.at(address)
+        return None if address is None else self.at(address).balance_and_nonce
 
-    def at(self, address: Address) -> BalanceAndNonce:
-        """Return the balance and nonce of the remote account at `address`, just before the draft's next transaction.
+    def at(self, address: Address) -> RemoteAccount:
+        """Return the remote account at `address`, just before the draft's next transaction.
 
         Lane 3's transfers are ignored. If the account may have changed during the epoch, its shard's block is
         re-executed.
@@ -107,15 +140,15 @@ class ReferredAccounts:
         reference = self._draft.state.borrowed.reference(recipient)
         return None if reference is None else Address(recipient, reference.shard_key)
 
-    def _before_and_after(self, address: Address) -> tuple[BalanceAndNonce, BalanceAndNonce, bool]:
+    def _before_and_after(self, address: Address) -> tuple[RemoteAccount, RemoteAccount, bool]:
         """Return the account at `address` before and after the block, and whether its code can send value."""
         if address not in self._endpoints:
             epoch = self._past.number
             first = self._past.before.lend(Lend(*address, Epoch(epoch - 1)))
             last = self._past.after.lend(Lend(*address, epoch, with_code=True))
             self._endpoints[address] = (
-                balance_and_nonce_of(first),
-                balance_and_nonce_of(last),
+                RemoteAccount.of(first),
+                RemoteAccount.of(last),
                 can_pay(last.code),
             )
         return self._endpoints[address]
@@ -152,13 +185,11 @@ class _OtherShardReplay(BlockDraft):
         return True
 
     def include(self, transaction: Transaction, frame_key: ShardKey, done: Done) -> None:
-        """Record the balance and nonce of each account that `transaction` has touched, then include it
-        in the draft.
-        """
+        """Record each account that `transaction` has touched, then include it in the draft."""
         # A plain transfer isn't recorded in `touched`.
         for recipient in {*self.journal.touched, transaction.sender, transaction.to}:
             if recipient is not None and (entry := self.journal.entries.get(recipient)):
-                account = BalanceAndNonce(entry.balance, entry.nonce)
+                account = RemoteAccount(entry.balance, entry.nonce, entry.code_hash)
                 self.changes[recipient] = self._next_order, account
         super().include(transaction, frame_key, done)
 
@@ -195,15 +226,7 @@ def _write_set_changes(block: ShardBlock, recipient: Recipient, now: _Order) -> 
         since = _Order(Lane.TICKETS, leg.position, leg.ticket)
         if not isinstance(leg, ExecutionLeg) and since < now:
             yield from (
-                (since, balance_and_nonce_of(copy))
+                (since, RemoteAccount.of(copy))
                 for copy in leg.returned
                 if copy.recipient == recipient
             )
-
-
-def balance_and_nonce_of(copy: EntryCopy) -> BalanceAndNonce:
-    """Return the balance and nonce in `copy`; zeros if it is empty, or only says in which shard the account lives."""
-    account = None if copy.is_reference else account_of(copy)
-    return (
-        BalanceAndNonce() if account is None else BalanceAndNonce(account.balance, account.nonce)
-    )

@@ -43,7 +43,7 @@ from quarkparsec.shard.calls.execution import CallContext
 from quarkparsec.shard.calls.messages import ChainParameters
 from quarkparsec.shard.calls.overriding import top_up
 from quarkparsec.shard.calls.past_epoch import PastEpoch
-from quarkparsec.shard.calls.referred_accounts import ReferredAccounts, balance_and_nonce_of
+from quarkparsec.shard.calls.referred_accounts import ReferredAccounts, RemoteAccount
 from quarkparsec.shard.calls.state_reader import StateReader
 from quarkparsec.shard.calls.tracers.table import tracer_for
 from quarkparsec.shard.calls.tracers.tracer import (
@@ -57,8 +57,7 @@ from quarkparsec.shard.calls.tracers.tracer import (
 from quarkparsec.shard.calls.transfer_parties import TransferParties
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.queries.accounts import Lend
-from quarkparsec.state.copies import account_of
-from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient, home_key
+from quarkparsec.types import Address, Epoch, Gas, Hash32, Lane, Nonce, Recipient
 from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.borrowing import EntryCopy
 from quarkparsec.wire.traces import Trace, TraceCall, TraceOptions, Traces, TraceTransactions
@@ -315,19 +314,20 @@ class PastCoinbase:
             )
         shard_id = self._past.before.shard(address.shard_key).place.shard_id
         if parties and shard_id in self._participants:
-            return balance_and_nonce_of(parties.recipient(address)), self._code
-        # Earlier transactions of the open leg may have changed the leg's borrowed copy.
-        borrowed = TracedState(self._draft.state).balance_and_nonce(address.recipient)
-        return borrowed or self._others.at(address), self._code
+            found = RemoteAccount.of(parties.recipient(address))
+        elif borrowed := TracedState(self._draft.state).balance_and_nonce(address.recipient):
+            # Earlier transactions of the open leg may have changed the leg's borrowed copy.
+            found = RemoteAccount(*borrowed, journal.code_hash(address.recipient))
+        else:
+            found = self._others.at(address)
+        return found.balance_and_nonce, self._code(found.code_hash)
 
     @cached_property
     def _address(self) -> Address:
-        """The coinbase's address with its shard key: its home key, unless the home has a forwarding pointer."""
-        coinbase = self._draft.context.coinbase
-        copy = self._past.after.lend(Lend(coinbase, home_key(coinbase), self._past.number))
-        account = account_of(copy)
-        return Address(coinbase, home_key(coinbase) if account is None else account.shard_key)
+        return self._others.address_of(self._draft.context.coinbase)
 
-    @cached_property
-    def _code(self) -> bytes:
-        return self._past.after.code_of(self._address)
+    def _code(self, code_hash: Hash32) -> bytes:
+        """Return the coinbase's code with `code_hash`. The leg under way may have set it, and no shard has it yet."""
+        return self._draft.state.shard.codes.get(code_hash) or self._past.code(
+            self._address, code_hash
+        )

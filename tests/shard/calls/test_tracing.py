@@ -173,6 +173,47 @@ def test_diff_mode_shows_a_cleared_delegation():
     assert after == {"code": "0x", "nonce": 2}
 
 
+def test_a_word_that_is_set_and_cleared_in_a_new_partition_is_no_change():
+    chain = chain_with({}, assemble("1 7 SSTORE 0 7 SSTORE"), {VAULT})
+    chain.send([Intent(each, VAULT) for each in RICH])
+    for number in chain.shard_counts:
+        for trace in chain.traces(number, DIFFERENCE).values():
+            assert name_of(VAULT) not in trace["post"]
+
+
+def test_an_account_that_a_failing_instruction_names_has_its_code_size():
+    near, payer, far = CONTRACTS[0], CONTRACTS[1], CONTRACTS[2]
+    looks = assemble(f"0 0 0 0 {word_of(payer)} GAS STATICCALL")
+    pays = assemble(f"0 0 0 0 1 {word_of(far)} GAS CALL")
+    chain = chain_with({near: looks, payer: pays, far: assemble("7 POP")})
+    chain.send([Intent(RICH[0], near)])
+    (call,) = only_trace(chain, TraceOptions("erc7562Tracer"))["calls"]
+    assert call["contractSize"][name_of(far)]["contractSize"] == 3
+
+
+@pytest.mark.slow
+def test_a_coinbase_is_shown_with_a_delegation_that_it_has_only_within_the_block():
+    authority, seen = AUTHORITIES[0], set()
+    for first, between, last in ROLES:
+        chain = chain_with(dict.fromkeys(CONTRACTS, calling(VAULT)), coinbase=authority.recipient)
+        before = chain.shards.epoch
+        chain.send(
+            [
+                Intent(first, first, authorizations=(authority.authorize(VAULT, 0),)),
+                Intent(between, CONTRACTS[0]),
+                Intent(last, last, authorizations=(authority.authorize(CONTRACTS[1], 1),)),
+            ]
+        )
+        name, code = name_of(authority.recipient), None
+        for one in chain.listed(before + 1):
+            traces = chain.traces_of(before + 1, one.shard_id, one.position, DIFFERENCE, [1])
+            (trace,) = traces.values()
+            assert trace["pre"][name].get("code") == code
+            seen.add((one.transaction.sender == between, code))
+            code = trace["post"][name].get("code", code)
+    assert (True, "0xef0100" + VAULT.hex()) in seen
+
+
 ROLES = list(permutations(RICH, 3))
 """Who pays the purse, who only calls it, and who takes the money back. Their shards decide the order."""
 

@@ -35,6 +35,12 @@ class AccountSnapshot(NamedTuple):
     def is_empty(self) -> bool:
         return not (self.balance or self.nonce or self.code or any(self.storage.values()))
 
+    def with_slots_of(self, earlier: AccountSnapshot) -> AccountSnapshot:
+        """Return this snapshot with zeros in the slots that only the `earlier` one has. The transaction has deleted
+        the account that held them, such as an emptied storage partition, so they can't be read any more.
+        """
+        return self._replace(storage={**dict.fromkeys(earlier.storage, 0), **self.storage})
+
     def credited(self, amount: int) -> AccountSnapshot:
         """Return this snapshot with `amount` added to its balance."""
         return self._replace(balance=self.balance + amount)
@@ -82,7 +88,7 @@ class Prestate(Tracer):
     def _changes(self, traced: Traced) -> dict[Recipient, tuple[AccountSnapshot, AccountSnapshot]]:
         """Return the snapshots before and after the transaction of each account that it changed."""
         pairs = {
-            address: (old, self._after.get(address, old))
+            address: (old, self._after.get(address, old).with_slots_of(old))
             for address, old in self._snapshot_accounts().items()
         }
         coinbase, tip = self._state.coinbase, traced.done.tip

@@ -116,8 +116,11 @@ class OtherShards(Protocol):
         None.
         """
 
-    def code(self, contract: Address) -> bytes:
-        """Return the code of `contract`, which the transaction borrowed without its code."""
+    def code(self, account: Address, code_hash: Hash32) -> bytes:
+        """Return the code with `code_hash` of `account`, which the transaction borrowed without its code."""
+
+    def unused_code(self, recipient: Recipient) -> bytes:
+        """Return the code of `recipient`, which an instruction named, but failed before it could borrow it."""
 
 
 class Coinbase(NamedTuple):
@@ -135,7 +138,7 @@ class TracedState:
 
     A tracer needs more than the transaction used: the code of a contract whose balance it read, or the balance of a
     contract whose code it ran. A shard's block doesn't record that for a contract of another shard, so it is fetched
-    from there. A method returns None for data that the transaction never got, because it ran out of gas first.
+    from there. A method returns None for an account or a word that a failed instruction never got.
     """
 
     def __init__(
@@ -164,7 +167,9 @@ class TracedState:
         if code is not None or self._others is None:
             return code
         key = self._read_if_available(lambda: self.journal.key_of_code(recipient))
-        return None if key is None else self._others.code(Address(recipient, key))
+        if key is None:
+            return self._others.unused_code(recipient)
+        return self._others.code(Address(recipient, key), self.journal.code_hash(recipient))
 
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
         return self._read_if_available(lambda: self.journal.storage(recipient, slot))
