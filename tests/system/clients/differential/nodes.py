@@ -69,10 +69,10 @@ def hardhat_node(toolbox):
 
 
 @contextmanager
-def anvil_node(toolbox):
+def anvil_node(toolbox, *flags):
     """Start anvil, and yield its URL."""
     with _serving(
-        [toolbox.foundry_program("anvil"), "--host", "127.0.0.1"], toolbox.folder
+        [toolbox.foundry_program("anvil"), "--host", "127.0.0.1", *flags], toolbox.folder
     ) as url:
         yield url
 
