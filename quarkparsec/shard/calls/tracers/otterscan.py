@@ -46,7 +46,12 @@ class Operations(CallTree):
     def result(self, traced: Traced) -> Any:
         root = self.root(traced)
         calls = () if root.error else _successful_subcalls(root)
-        return [_operation(call) for call in calls if call.value or call.kind in _OPERATIONS]
+        # DELEGATECALL and CALLCODE have a value, too, but pay nobody.
+        return [
+            _operation(call)
+            for call in calls
+            if call.kind in _OPERATIONS or (call.kind == "CALL" and call.value)
+        ]
 
 
 class RevertData(Tracer):

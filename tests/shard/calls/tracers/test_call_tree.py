@@ -6,7 +6,13 @@ from typing import Any
 
 from quarkparsec.wire.traces import CallFilter, TraceOptions
 from tests.shard.calls.tracers.recorder import ONE, THREE, TWO
-from tests.shard.calls.tracers.scenes import SENDER, RecordedScene, recorded, stage_with
+from tests.shard.calls.tracers.scenes import (
+    SENDER,
+    RecordedScene,
+    address_of,
+    recorded,
+    stage_with,
+)
 
 SCENES = recorded()
 SENT_BY = "0x" + SENDER.hex()
@@ -76,6 +82,14 @@ def test_otterscan_gets_payments_creations_and_deletions_that_took_effect() -> N
     assert kinds("contracts create others") == [(2, "0x0"), (3, "0x0")]
     assert kinds("money for another account") == [(1, "0x9")]
     assert kinds("a reason to revert") == []
+
+
+def test_otterscan_gets_no_payment_for_running_the_code_of_another_account() -> None:
+    payee, library = address_of(1), address_of(2)
+    runs = f"0 0 0 0 {library} GAS DELEGATECALL 0 0 0 0 3 {library} GAS CALLCODE"
+    stage = stage_with(f"0 0 0 0 5 {payee} GAS CALL", runs, "STOP", balance=9)
+    (payment,) = stage.trace(TraceOptions("otsOperations"))
+    assert (payment["to"], payment["value"]) == (payee, "0x5")
 
 
 def test_otterscan_gets_what_a_transaction_reverted_with() -> None:
