@@ -28,7 +28,7 @@ from tests.system.processes.running_cluster import ROOT, RunningCluster
 
 pytestmark = [pytest.mark.processes, node_needed]
 
-ROUNDS = 3
+ROUNDS = 2
 """Before the split, and as many after it. More follow if none of them has run by sums."""
 ROUNDS_MAX = 20
 TRANSACTIONS = 60

@@ -6,6 +6,7 @@ Where anvil differs from geth, the node follows geth. So a comparison reduces bo
 from tests.conformance.blocks.contention import IDENTITY
 from tests.conformance.blocks.shown import raw_transaction
 from tests.conformance.blocks.traces import expect_same, within
+from tests.system.processes.json_rpc import Refused
 from tests.system.processes.payers import ask, ask_all
 
 ACCOUNT = ("eth_getBalance", "eth_getTransactionCount", "eth_getCode")
@@ -75,9 +76,10 @@ class AnvilChain:
             if all(call["to"] != PRECOMPILE for call in right):  # geth doesn't count those
                 self._compare("debug_traceTransaction", dict, SELECTORS, of=each["hash"])
             shown, right = self._both("ots_getInternalOperations", of=each["hash"])
-            is_listed = each["value"] != "0x0"  # unlike Erigon, anvil lists the transaction itself
+            # Unlike Erigon, anvil lists the transaction's own payment.
+            right = _payments(right)[bool(each["to"] and each["value"] != "0x0") :]
             if each["hash"] not in undone:  # the node lists only operations that took effect
-                self._expect(f"the operations of {each['hash']}", shown, right[is_listed:])
+                self._expect(f"the operations of {each['hash']}", _payments(shown), right)
 
     def _compare_accounts(self):
         prestate = {"tracer": "prestateTracer"}
@@ -116,8 +118,8 @@ class AnvilChain:
             proved += [f"{int(each['value'], 16):#066x}" for each in proof["storageProof"]]
             self._expect(f"the proof of {name}", proved, right[:2] + right[3:])
             call = {"to": name, "data": "0x" + "00" * 64, "gas": hex(10**6)}
-            output = self._anvil.request("eth_call", call, self._number)
-            self._expect(f"a call of {name}", ask(self._rpc, "eth_call", call, number), output)
+            output = _output(self._anvil, call, self._number)
+            self._expect(f"a call of {name}", _output(self._rpc, call, number), output)
 
     def _prestate(self, accounts):
         """geth shows no account that doesn't exist, and the node no coinbase that a transaction hasn't used."""
@@ -168,6 +170,8 @@ def _outermost_call(call):
 
 def _call_tree(call, has_failed=False):
     """The two have other words for errors, and anvil keeps the logs of calls that are undone."""
+    if call["type"] == "SELFDESTRUCT":  # anvil doesn't always know its parties
+        return call["type"]
     has_failed |= "error" in call
     logs = [] if has_failed else call.get("logs", [])
     return _only(call, "type from to input output value gasUsed") | {
@@ -189,8 +193,8 @@ def _flat_calls(calls):
 
 
 def _listed_calls(calls):
-    """anvil leaves out creations."""
-    return [_only(call, "type depth from to input") for call in calls if call["type"] != "CREATE"]
+    """anvil leaves out creations and deletions."""
+    return [_only(call, "type depth from to input") for call in calls if "CALL" in call["type"]]
 
 
 def _changes(difference):
@@ -200,12 +204,34 @@ def _changes(difference):
 
 
 def _state_diff(replay):
-    """To anvil, a precompiled contract always exists, and clearing a delegation doesn't change the code."""
-    changes = {name: fields for name, fields in replay["stateDiff"].items() if name != PRECOMPILE}
-    for fields in changes.values():
-        if "*" in fields["code"] and fields["code"]["*"]["to"] == "0x":
-            fields["code"] = "="
-    return changes
+    """The changed numbers. anvil shows no change of a delegation, and takes some new accounts for empty ones."""
+
+    def change(delta):
+        if delta == "=":
+            return None
+        ends = delta.get("*") or {"from": delta.get("-", "0x0"), "to": delta.get("+", "0x0")}
+        return (
+            None if (was := int(ends["from"], 16)) == (now := int(ends["to"], 16)) else [was, now]
+        )
+
+    changes = {
+        f"{name}, {field}": change(delta)
+        for name, account in replay["stateDiff"].items()
+        for field, delta in (_only(account, "balance nonce") | account["storage"]).items()
+    }
+    return {what: ends for what, ends in changes.items() if ends}
+
+
+def _payments(operations):
+    """anvil leaves out some creations."""
+    return [operation for operation in operations if operation["type"] == 0]
+
+
+def _output(rpc, call, number):
+    try:
+        return ask(rpc, "eth_call", call, number)
+    except Refused:
+        return "it fails"
 
 
 def _steps(trace):
