@@ -91,6 +91,21 @@ def test_a_full_pool_names_its_limit(limited):
         assert refusal(limited, "eth_sendTransaction", payment) == full
 
 
+def test_a_full_pool_compares_tips_at_the_next_base_fee(limited):
+    def pay(sender, fee_cap, tip):
+        fees = {"maxFeePerGas": hex(fee_cap), "maxPriorityFeePerGas": hex(tip)}
+        payment = {"from": sender.address, "to": STRANGER, "gas": hex(21_000)}
+        return limited.request("eth_sendTransaction", payment | fees)
+
+    base_fee, first, second = 10**10, limited.accounts[0], limited.accounts[3]  # in one shard
+    with limited.isolated():
+        limited.request("evm_setAutomine", False)
+        limited.request("anvil_setNextBlockBaseFeePerGas", hex(base_fee))
+        capped = [pay(first, base_fee + 1, base_fee) for _ in range(3)]
+        pay(second, base_fee + 2, 2)
+        assert limited.request("eth_getTransactionByHash", capped[-1]) is None
+
+
 def test_a_receipt_has_what_its_transaction_has_reverted_with(capped):
     call = calling(capped, "CALLDATASIZE 0 MSTORE CALLDATASIZE 0 REVERT") | {"gas": hex(90_000)}
     with capped.isolated():

@@ -39,6 +39,17 @@ def test_a_fee_cap_that_no_block_could_take_is_refused(name):
         shard(**{name: FEE_CAP + 1}).admit(ALICE, 0)
 
 
+def test_a_full_pool_compares_tips_at_the_shards_base_fee():
+    driven = shard()
+    pool, base_fee = driven.machine.pool, driven.machine.root_head.base_fee
+    pool.limits = replace(pool.limits, pool_transactions=1)
+    capped = ALICE.sign(0, CAROL.recipient, fee_cap=base_fee + 1, tip=base_fee)
+    better = BOB.sign(0, CAROL.recipient, fee_cap=base_fee + 2, tip=2)
+    for transaction in (capped, better):
+        driven.take(Candidate(transaction, ANY_KEY))
+    assert [item.transaction for item in pool] == [better]
+
+
 def test_a_denied_sender_is_refused():
     driven = shard(permissions=Permissions(denied_senders=frozenset({ALICE.recipient})))
     driven.admit(BOB, 0)

@@ -29,7 +29,7 @@ _STALE_ENTRIES_MAX: Final = 1_024
 """The heaps are dropped when each has more entries than this, plus three for each transaction. Two may be current."""
 
 _Standing = tuple[bool, bool, int]
-"""Of an account, lowest first: has no queued transactions, has no unsecured ones, −(transactions beyond the
+"""An account's rank, lowest first: has no queued transactions, has no unsecured ones, −(transactions beyond the
 guarantee)."""
 
 _ORDINARY: Final[_Standing] = True, True, 0

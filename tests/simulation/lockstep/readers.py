@@ -59,7 +59,7 @@ class Gateway:
         self._traces, self._storage = RemoteTraces(router, None, receipts), RemoteStorage(router)
 
     def traces(self, block, options, index=None):
-        """Of all transactions, or of that at `index` alone."""
+        """The traces of all transactions, or of that at `index` alone."""
         results = TraceResults("", lambda _: True)
         if index is None:
             asked = self._traces.of_block(block, None, options, results)
