@@ -95,7 +95,7 @@ def succeed(operator, *command):
     assert status == 0, said
 
 
-@pytest.mark.parametrize("seed", range(amount("ANVIL_CHAINS", 1)))
+@pytest.mark.parametrize("seed", range(1, 1 + amount("ANVIL_CHAINS", 1)))
 def test_every_reader_shows_what_anvil_does(seed, toolbox, tmp_path):
     load, spread = Contention(seed), "0x" + SPREAD_LATER.hex()
     alloc = {"0x" + name.hex(): write_contract(entry) for name, entry in load.alloc.items()}

@@ -67,7 +67,8 @@ class AnvilChain:
         self._compare("debug_traceBlockByNumber", _results(_outermost_call), calls)
         self._compare("trace_block", _flat_calls)
         flat = ask(self._rpc, "trace_block", self._shown.block["number"])
-        undone = {call["transactionHash"] for call in flat if "error" in call}
+        # The node lists only operations that took effect, and anvil no payment to a call that destroys its account.
+        unlike = {it["transactionHash"] for it in flat if "error" in it or it["type"] == "suicide"}
         for each in self._shown.transactions:
             shown, right = self._both("ots_traceTransaction", of=each["hash"])
             self._expect(
@@ -78,7 +79,7 @@ class AnvilChain:
             shown, right = self._both("ots_getInternalOperations", of=each["hash"])
             # Unlike Erigon, anvil lists the transaction's own payment.
             right = _payments(right)[bool(each["to"] and each["value"] != "0x0") :]
-            if each["hash"] not in undone:  # the node lists only operations that took effect
+            if each["hash"] not in unlike:
                 self._expect(f"the operations of {each['hash']}", _payments(shown), right)
 
     def _compare_accounts(self):
