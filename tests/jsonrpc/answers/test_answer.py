@@ -52,5 +52,5 @@ def test_the_status_of_release_0_10_is_read():
     "view", [None, {"seconds": "0x1"}, {"transactionHash": "", "seconds": "soon"}]
 )
 def test_another_form_is_refused(view):
-    with pytest.raises(Unavailable, match=r"release 0\.10\.0 or later"):
+    with pytest.raises(Unavailable, match=r"release 0\.11\.0 or later"):
         StarvingTransaction.read(view)
