@@ -32,6 +32,8 @@ class WriterReport(msgspec.Struct, frozen=True):
     error is set."""
     needed_from: int = 0
     """The first block that pruning should keep for the backup."""
+    restore_fault: str = ""
+    """In the last report, why a restore would fail although the blocks were stored."""
 
 
 def command_of(module: str, *arguments: object) -> list[str]:

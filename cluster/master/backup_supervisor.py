@@ -75,6 +75,8 @@ class BackupSupervisor:
         self._began_ms = self._reported_ms = now_ms()
         self._writer: asyncio.subprocess.Process | None = None
         self._is_finishing = False
+        self._restore_fault = ""
+        """Why a restore would fail, if the writer has found that at its end."""
         self._place: Final = (
             sha256(self._settings.to.encode()).hexdigest()[:16] if self._settings else ""
         )
@@ -135,7 +137,7 @@ class BackupSupervisor:
             deadline_ms = now_ms() + FINISH_MS
             while (left_ms := deadline_ms - now_ms()) > 0:
                 await asyncio.wait([supervising], timeout=min(left_ms, NOTICE_MS) / 1000)
-                if supervising.done() or (self._status.timeline and self._status.block >= head):
+                if supervising.done():
                     break
                 say_while_stopping(f"Waiting for the continuous backup to store block {head}…")
         if lack := self._lack(head):
@@ -155,6 +157,8 @@ class BackupSupervisor:
             return (
                 f"the continuous backup has a gap, so a restore ends before block {status.gap_end}"
             )
+        if self._restore_fault:
+            return f"the continuous backup can't be restored: {self._restore_fault}"
         first = max(status.block, status.full_block) + 1
         blocks = f"block {head}" if first == head else f"the blocks {first} to {head}"
         return f"the continuous backup lacks {blocks}" if first <= head else None
@@ -208,7 +212,7 @@ class BackupSupervisor:
                 if not line:
                     break
                 report = read_typed_json(line, WriterReport)
-                self._reported_ms = now_ms()
+                self._reported_ms, self._restore_fault = now_ms(), report.restore_fault
                 if report.status.timeline and not is_marked:
                     self._has_begun = is_marked = True
                     with suppress(OSError):

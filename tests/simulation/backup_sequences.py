@@ -10,7 +10,7 @@ The model knows only the *promise*: the history and the last block that a cluste
 6. Pruning that waits for the backup causes no gap.
 """
 
-from contextlib import suppress
+import re
 from random import Random
 
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
@@ -164,12 +164,17 @@ class Sequence:
         if self.keys is None and repository.is_encrypted():
             self.keys = Keys("alice")
             self.start()
-        if self.is_behind:
-            self.takes_over = max(current_ends(repository, repository.timelines()))
-            self.is_behind = False
-            self.start()
         for _ in range(24):
             status = self.round(grows=False)
+            if isinstance(refusal := self.running.writer.failure, BehindBackup):
+                is_unsure = "may be behind" in str(refusal) and not self.is_pristine
+                require(
+                    self.is_behind or is_unsure,
+                    "a cluster is refused although it has the stored blocks",
+                )
+                self.takes_over = int(re.search(r"--backup-take-over (\d+)", str(refusal))[1])
+                self.is_behind = False
+                self.start()
         require(status and not status.fault, "the backup doesn't recover")
         require(
             self.promise and self.promise[1].number == self.chain.head,
@@ -254,10 +259,7 @@ class Sequence:
 
     def prune_early(self):
         """Prune all but the head, as after --backup-wait."""
-        if self.running.writer.progress or self.is_behind:
-            with suppress(QuarkparsecError):  # the cluster has had time to look at the place
-                self.chain.writer(self.files.copy(), ALL_KEYS).opener.open(self.now_s)
-            self.chain.oldest, self.is_pristine = self.chain.head, False
+        self.chain.oldest, self.is_pristine = self.chain.head, False
 
     # --- commands
 
@@ -301,9 +303,7 @@ class Sequence:
 
     def replace_cluster(self, chain, *, is_told):
         """Start `chain` in the cluster's place. Unless it `is_told`, it is behind if it lacks the promised block."""
-        timeline, block = self.promise
-        if self.takes_over >= timeline:  # the place was emptied, so that number is in use again
-            self.takes_over = 0
+        block = self.promise[1]
         has_block = chain.head >= block.number and chain.blocks[block.number].root == block
         self.chain, self.clusters, self.is_behind = (
             chain,

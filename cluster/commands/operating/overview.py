@@ -15,7 +15,7 @@ from cluster.command_line.tables import LabelledRows
 from cluster.commands.allow_lists import EVERYBODY, NOBODY, describe_accounts
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
-from cluster.commands.operating.backup_status import backup_rows
+from cluster.commands.operating.backup_status import backup_rows, backup_warnings
 from cluster.commands.operating.diagnosis import Findings, format_age, warnings
 from cluster.commands.operating.spread import spreading_lines
 from cluster.commands.rule_options import FEE_RULES, format_fee_rule
@@ -82,6 +82,8 @@ def overview(view: Findings, problems: Sequence[str], now_s: float) -> Renderabl
         f"   {len(view.shards)} shards, {counted(replicas, 'replica')} of each",
     )
     verdict = [Text("Everything works.", "green")] if not problems else []
+    if verdict and any(backup_warnings(view.backup)):
+        verdict = [Text("The chain works, but its backup needs attention.", "yellow")]
     return Group(
         title,
         *_survival_lines(view),

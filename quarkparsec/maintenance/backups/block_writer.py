@@ -138,7 +138,6 @@ class BlockWriter:
             end, self.failure = self._store_next(now_s), None
         except (QuarkparsecError, OSError) as error:
             self.failure = error
-            self.opener.note_own()
             raise
         return end
 
@@ -159,7 +158,7 @@ class BlockWriter:
     def _store_next(self, now_s: int) -> StoredEnd:
         opened = self.progress = self.opener.open(now_s)
         before = opened.head
-        self.opener.remember_own([before.last])
+        self.opener.note_own(before.last)
         # Read the certificates before the chain's head, so that this file can include their blocks.
         certificates = self._certificates_for_head(before.certified)
         kept = self.chain.kept()
@@ -179,7 +178,8 @@ class BlockWriter:
         )
         if before.keys not in (None, keys):
             head = replace(head, other_keys_end=before.last.number)
-        self.opener.remember_own([before.last, head.last])
+        if head.last != before.last:
+            self.opener.note_own(before.last, head.last)
         if head != before:
             head = replace(head, written_s=now_s)
             self.repository.write_head(opened.number, head)

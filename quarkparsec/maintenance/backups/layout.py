@@ -132,6 +132,27 @@ class Manifest(Struct, frozen=True):
     origin: str = ""
     """The `TimelineRecord.fingerprint` of the timeline for which the backup was made."""
 
+    @classmethod
+    def from_name(cls, name: str, size_bytes: int) -> Manifest | None:
+        """Return what the `name` and the size of a full backup's file tell of its lost manifest; None for any other
+        name. The block has no hash, its time is the backup's, and the checksum is only a prefix."""
+        found = parse_full_name(name)
+        if found is None:
+            return None
+        checksum, recipients = (
+            found.stem[-_CHECKSUM_DIGITS:],
+            ("unknown",) * name.endswith(ENCRYPTED_SUFFIX),
+        )
+        full = cls(
+            BlockId(found.block, ""), found.made_s, found.made_s, size_bytes, checksum, recipients
+        )
+        return full if full.file_name == name else None
+
+    @property
+    def is_guessed(self) -> bool:
+        """Whether this is from `from_name`."""
+        return not self.block.hash
+
     @property
     def stem(self) -> str:
         """The common prefix of the names of the backup's file and of this manifest."""

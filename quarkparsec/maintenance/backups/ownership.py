@@ -10,6 +10,7 @@ until the operator has given that block up: by a restore to an earlier block, by
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from typing import Final, NamedTuple, Protocol
 
 from msgspec import Struct
@@ -54,7 +55,8 @@ class NotedBlocks(Struct, frozen=True):
     foreign: tuple[BlockId, ...] = ()
     """The last blocks of timelines, in whose place the chain has other blocks."""
     own: tuple[BlockId, ...] = ()
-    """The chain's blocks with which its timeline may have ended when the writer last began to fail."""
+    """The chain's blocks with which its timeline ends: the last stored one, and the next while that is being
+    stored."""
 
     def giving_up(self, blocks: Iterable[BlockId]) -> NotedBlocks:
         """Return this note with `blocks` added to those that are given up."""
@@ -81,8 +83,8 @@ class Owner(NamedTuple):
     has_begun: bool = False
     """Whether the cluster has written to this repository before."""
     takes_over: int = 0
-    """The timeline of `--backup-take-over`. It counts only while that is the latest one, so a flag that stays in a
-    service file gives up nothing more."""
+    """The timeline of `--backup-take-over`. It counts only while that is the latest one, and the cluster's own
+    timeline always comes after it. So a flag that stays in a service file gives up nothing more."""
 
 
 class OpenTimeline(NamedTuple):
@@ -131,16 +133,13 @@ class TimelineOpener:
         self._last, self.is_open = opened, True
         return opened
 
-    def remember_own(self, blocks: Iterable[BlockId]) -> None:
-        """Remember that the timeline ends with one of `blocks`, which are on the chain."""
-        self._own = tuple(blocks)
-
-    def note_own(self) -> None:
-        """Write what `remember_own` got into the note. The trouble that has begun may outlast this process, and
-        pruning may pass those blocks."""
-        note = self._owner.note
-        if self._own and (noted := note.read()).own != self._own:
-            note.write(replace(noted, own=self._own))
+    def note_own(self, *ends: BlockId) -> None:
+        """Note that the timeline ends with one of the chain's blocks `ends`. Pruning may pass those during a
+        trouble."""
+        self._own, note = ends, self._owner.note
+        with suppress(OSError):  # a chain whose disk fails needs its backup most
+            if not set(ends) <= set((noted := note.read()).own):
+                note.write(replace(noted, own=ends))
 
     def check_records(self, opened: OpenTimeline) -> None:
         """Write `repository.json` and `timeline.json` again if they are lost, and check that the timeline `opened`
@@ -173,7 +172,7 @@ class TimelineOpener:
             repository.claim_for(self._owner.genesis)
             number, parent = find_branch(repository, timelines, self._chain)
             record = TimelineRecord(marks[0], now_s, BlockId.of(self._chain.block(number)), parent)
-            timeline = max(timelines, default=0) + 1
+            timeline = max([*timelines, self._owner.takes_over]) + 1
             # If the claim fails, another writer of this cluster may have won, whose timeline is then shared.
             if repository.claim_timeline(timeline, record):
                 head = self._write_head(timeline, record.start, record, now_s)
@@ -210,6 +209,8 @@ class TimelineOpener:
             if (named := head or record) and named.cluster in marks:
                 break
         else:
+            return None
+        if timeline <= self._owner.takes_over:
             return None
         full = next(repository.latest_full_backups(timeline), None)
         last = head.last if head else self._last_stored(timeline, record)
@@ -276,26 +277,51 @@ class TimelineOpener:
         return True
 
     def _give_up_current_ends(self, timelines: Sequence[int]) -> None:
-        """Note that the cluster goes on without the current timelines' last blocks, where it lacks them.
+        """Note that the cluster goes on without the current timelines' last blocks, where it may lack them.
 
-        Raises BehindBackup unless it may. A cluster whose writer had a timeline may: its chain hasn't shrunk since,
-        so a copy of it must have taken that timeline.
+        Raises BehindBackup unless it is allowed to.
         """
-        ends = current_ends(self._repository, timelines)
-        lacked_ends = {timeline: end for timeline, end in ends.items() if self._lacks(end)}
+        repository, kept = self._repository, self._chain.kept()
+        ends = current_ends(repository, timelines)
+        # A follower can't compare a pruned block, but has its history from the producer anyway.
+        lacked = {
+            timeline: end
+            for timeline, end in ends.items()
+            if (self._lacks(end) if kept.follows else not self._has(end))
+        }
         noted = self._owner.note.read()
-        hidden = [found for found in lacked_ends.items() if found[1] not in noted.given_up]
-        if hidden and self._last is None and self._owner.takes_over != max(ends):
-            kept = self._chain.kept()
+        hidden = [
+            (timeline, end)
+            for timeline, end in lacked.items()
+            if end not in noted.given_up and not self._was_taken(timeline)
+        ]
+        if hidden and self._owner.takes_over != max(ends):
             timeline, end = max(hidden, key=lambda found: found[1].number)
+            reach = f"timeline {timeline} of {repository} reaches block {end.number}"
             if kept.follows and end.number > kept.head:
                 raise BehindBackup(
-                    f"timeline {timeline} of {self._repository} reaches block {end.number}; "
-                    "this follower stores nothing there until it has caught up with that"
+                    f"{reach}; this follower stores nothing there until it has caught up with that"
                 )
-            raise _behind_error(self._repository, timeline, end, max(ends))
-        if lacked_ends:
-            self._owner.note.write(noted.giving_up(lacked_ends.values()))
+            if self._lacks(end):
+                cause = (
+                    f"the data directory is behind its backup: {reach}, which this cluster lacks"
+                )
+            else:
+                cause = (
+                    f"the data directory may be behind its backup: {reach}, which is pruned here"
+                )
+            raise _behind_error(cause, max(ends))
+        if lacked:
+            self._owner.note.write(noted.giving_up(lacked.values()))
+
+    def _was_taken(self, timeline: int) -> bool:
+        """Return whether this writer has had `timeline`. Its chain hasn't shrunk since, so a copy of the cluster must
+        have written another history there, and neither is behind."""
+        last = self._last
+        if last is None or last.number != timeline or last.record is None:
+            return False
+        # A disk that is mounted late has other timelines with the same numbers.
+        return self._repository.record(timeline) == last.record
 
 
 def check_new_chain_hides_nothing(
@@ -307,19 +333,16 @@ def check_new_chain_hides_nothing(
     if ends and takes_over != max(ends):
         timeline, end = max(ends.items(), key=lambda found: found[1].number)
         if end.number > first_block:
-            raise _behind_error(repository, timeline, end, max(ends))
+            reach = f"timeline {timeline} of {repository} reaches block {end.number}"
+            raise _behind_error(f"a new chain would be behind its backup: {reach}", max(ends))
 
 
-def _behind_error(
-    repository: Repository, timeline: int, end: BlockId, latest: int
-) -> BehindBackup:
-    """Build the error for a cluster that lacks `end`, the last block of `timeline`. `latest` is the latest
-    timeline."""
+def _behind_error(cause: str, latest: int) -> BehindBackup:
+    """Build the error for a cluster that is behind its backup because of `cause`. `latest` is the latest timeline."""
     return BehindBackup(
-        f"the data directory is behind its backup: timeline {timeline} of {repository} reaches block {end.number}, "
-        "which this cluster lacks. If its data was lost or is an old copy, get the chain back with "
-        f"`quarkparsec restore`. To go on without those blocks, start it with --backup-take-over {latest}, "
-        f"or on several hosts set backup.take_over to {latest} in each cluster.json"
+        f"{cause}. If the data was lost or is an old copy, get the chain back with `quarkparsec restore`. "
+        f"To go on without the stored blocks, name another --backup-to, or add --backup-take-over {latest} "
+        "(on several hosts, backup.take_over in each cluster.json)"
     )
 
 

@@ -193,6 +193,19 @@ class Repository:
             if full and (record is None or full.origin == record.fingerprint):
                 yield full
 
+    def guessed_full_backups(self, timeline: int, last: int | None = None) -> Iterator[Manifest]:
+        """Yield the full backups of `timeline` up to block `last` whose manifest is lost or damaged, newest first."""
+        folder = layout.full_folder(timeline)
+        for name, size_bytes in sorted(self.files.list(folder).items(), reverse=True):
+            full = Manifest.from_name(name, size_bytes)
+            is_wanted = full and (last is None or full.block.number <= last)
+            if (
+                full
+                and is_wanted
+                and not self._read_if_valid(f"{folder}/{full.stem}.json", Manifest)
+            ):
+                yield full
+
     def foreign_full_backups(self, timeline: int) -> list[Manifest]:
         """Return the full backups that were copied into the folder of `timeline` from another history or chain."""
         own = self.full_backups(timeline)

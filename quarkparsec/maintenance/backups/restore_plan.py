@@ -205,19 +205,27 @@ class RestorePlan:
         return found
 
     def _find_full(self) -> Manifest:
-        """Return the latest usable full backup of the timeline or its ancestors, which are added to `_parts`."""
-        while True:
-            timeline, end = self._parts[0]
-            limits = (end.number if end else None, self.target.block, self.target.full_block)
-            last = min((limit for limit in limits if limit is not None), default=None)
-            for full in self.repository.latest_full_backups(timeline, last):
-                if self._is_usable(full):
+        """Return the latest usable full backup of the timeline or its ancestors, which are added to `_parts`.
+
+        One without a manifest is the last resort. A restore audits it like any other.
+        """
+        repository = self.repository
+        for full_backups in (repository.latest_full_backups, repository.guessed_full_backups):
+            del self._parts[:-1]
+            while True:
+                timeline, end = self._parts[0]
+                limits = (end.number if end else None, self.target.block, self.target.full_block)
+                last = min((limit for limit in limits if limit is not None), default=None)
+                if full := next(filter(self._is_usable, full_backups(timeline, last)), None):
                     return full
-            record = self.repository.record(timeline)
-            if record is None or not 0 < record.parent < timeline:
-                raise self._no_full_backup_error()
-            is_earlier = end is not None and end.number < record.start.number
-            self._parts.insert(0, TimelinePart(record.parent, end if is_earlier else record.start))
+                record = repository.record(timeline)
+                if record is None or not 0 < record.parent < timeline:
+                    break
+                is_earlier = end is not None and end.number < record.start.number
+                self._parts.insert(
+                    0, TimelinePart(record.parent, end if is_earlier else record.start)
+                )
+        raise self._no_full_backup_error()
 
     def _is_usable(self, full: Manifest) -> bool:
         """Return whether `full` isn't later than the target's time, and is the requested backup if one was named."""

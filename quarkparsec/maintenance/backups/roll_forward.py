@@ -76,8 +76,7 @@ class RollForward:
     def run(self, track: Track) -> list[str]:
         """Import all blocks, and return notes for the operator. Raises Corrupt, Rejected, Unavailable."""
         plan, chain = self._plan, self._chain
-        if BlockId.of(chain.head) != plan.full.block:
-            raise Corrupt(f"{plan.repository}/{plan.full_path} doesn't match its manifest")
+        notes = [*self._check_manifest()]
         for number in track("executing blocks", range(chain.head.number + 1, plan.last + 1)):
             if number > chain.head.number:
                 self._import_next_file()
@@ -92,12 +91,21 @@ class RollForward:
             chain.root.write(StoredRole(follows=self._follows or None).batch(), sync=False)
         if head and head.exempt is not None:
             chain.root.write(exempt_batch(map(bytes.fromhex, head.exempt)), sync=False)
-        notes = [*self._store_head_certificates(), *self._check_signatures()]
+        notes += [*self._store_head_certificates(), *self._check_signatures()]
         chain.finish()
         time_s = chain.head.header.timestamp
         if time_s < (plan.target.time_s or 0) and not self._has_reached_time:
             notes.append(f"Warning: the backup ends at {utc_text(time_s)}, before --to-time")
         return notes
+
+    def _check_manifest(self) -> Iterator[str]:
+        """Raise Corrupt unless the unpacked full backup is the plan's. Yield a warning if its manifest is lost."""
+        full, head = self._plan.full, self._chain.head
+        name = f"{self._plan.repository}/{self._plan.full_path}"
+        if full.is_guessed and head.number == full.block.number:
+            yield f"Warning: the manifest of {name} is missing or damaged"
+        elif (BlockId.of(head), head.header.timestamp) != (full.block, full.block_time_s):
+            raise Corrupt(f"{name} doesn't match its manifest")
 
     # --- blocks
 

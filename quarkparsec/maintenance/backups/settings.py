@@ -27,6 +27,9 @@ _KEY: Final = re.compile(
 )
 """The beginning of a key, up to an SSH key's comment. It also matches keys that can't be recipients."""
 
+_COMMENTED_KEY: Final = re.compile(r"\sAAAA\S*\s+\S")
+_LIKE_A_KEY: Final = re.compile(r"[A-Za-z0-9+/]{30}|age1|ssh-|\.pub\b")
+
 _CREDENTIALS: Final = (
     "credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS's other sources"
 )
@@ -69,12 +72,29 @@ def split_keys(text: str) -> list[str]:
     A parser of SSH keys takes all that follows a key for its comment, so no piece may hold a second key. A piece that
     isn't a key stays, to be refused.
     """
-    pieces = []
+    pieces: list[str] = []
     for line in text.removeprefix("\ufeff").splitlines():
-        for part in () if line.lstrip().startswith("#") else line.split(","):
-            starts = [found.start() for found in _KEY.finditer(part)]
-            pieces += [part[start:end].strip() for start, end in pairwise([0, *starts, len(part)])]
+        if not line.lstrip().startswith("#"):
+            starts = [found.start() for found in _KEY.finditer(line)]
+            for start, end in pairwise([0, *starts, len(line)]):
+                pieces += map(str.strip, _split_at_commas(line[start:end]))
     return [piece for piece in pieces if piece]
+
+
+def _split_at_commas(text: str) -> list[str]:
+    """Split `text` at its commas, except within an SSH key's comment. What may be a mistyped key ends that."""
+    parts: list[str] = []
+    for part in text.split(","):
+        if (
+            parts
+            and part.strip()
+            and _COMMENTED_KEY.search(parts[-1])
+            and not _LIKE_A_KEY.search(part)
+        ):
+            parts[-1] += f",{part}"
+        else:
+            parts.append(part)
+    return parts
 
 
 def parse_bucket_url(place: str) -> BucketUrl | None:

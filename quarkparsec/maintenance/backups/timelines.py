@@ -15,7 +15,7 @@ from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, BlockId
+from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, BlockId, full_folder
 from quarkparsec.maintenance.backups.repository import Repository
 
 PARENTS_SEARCHED: Final = 4
@@ -55,26 +55,26 @@ def is_on_chain(chain: RootBlocks, block: BlockId) -> bool:
 def end_of(repository: Repository, timeline: int) -> BlockId | None:
     """Return the last block of `timeline`, by its head.json, its block files and its full backups.
 
-    Returns None if nothing can be restored from it, because it has neither a full backup nor a parent.
+    Returns None if it holds nothing: no block file, no file of a full backup, and no parent.
     """
     full, record = (
         next(repository.latest_full_backups(timeline), None),
         repository.record(timeline),
     )
-    if full is None and not (record and record.parent):
+    ends: list[BlockId | None] = [name.last for name in repository.last_block_files(timeline)]
+    if not (ends or (record and record.parent) or repository.files.list(full_folder(timeline))):
         return None
     head = repository.head(timeline)
-    ends = [
+    ends += (
         head.last if head else None,
         full.block if full else None,
         record.start if record else None,
-    ]
-    ends += (name.last for name in repository.last_block_files(timeline))
-    return max(filter(None, ends), key=lambda end: end.number)
+    )
+    return max(filter(None, ends), key=lambda end: end.number, default=None)
 
 
 def current_ends(repository: Repository, timelines: Sequence[int]) -> dict[int, BlockId]:
-    """Return the last block of each current timeline among `timelines`, leaving out those that restore nothing."""
+    """Return the last block of each current timeline among `timelines`, leaving out those that hold nothing."""
     for index, latest in reversed([*enumerate(timelines)]):
         if end := end_of(repository, latest):
             earlier = _continued_after(repository, timelines[:index], latest)
@@ -101,7 +101,7 @@ def warnings_of_further(repository: Repository, chosen: int) -> Iterator[str]:
     for timeline in others:
         end = end_of(repository, timeline)
         if end is not None and (own is None or end.number > own.number):
-            state = f"ends with block {own.number}" if own else "can't be restored"
+            state = f"ends with block {own.number}" if own else "holds nothing"
             yield (
                 f"Warning: timeline {timeline} reaches block {end.number}, and timeline {chosen} {state}. "
                 f"To restore that one instead, add --timeline {timeline}"
@@ -137,8 +137,7 @@ def choose_timeline(repository: Repository, wanted: int | None) -> int:
     if earlier:
         ends = {timeline: end_of(repository, timeline) for timeline in current}
         reached = (
-            f"timeline {timeline} "
-            + (f"reaches block {end.number}" if end else "restores nothing")
+            f"timeline {timeline} " + (f"reaches block {end.number}" if end else "holds nothing")
             for timeline, end in ends.items()
         )
         raise Rejected(

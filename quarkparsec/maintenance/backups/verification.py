@@ -214,4 +214,4 @@ class Verification:
         """Return whether the full backup of `plan` has gone since. Retention deletes that before any of its
         blocks."""
         names = self._repository.manifest_names(plan.full_timeline)
-        return plan.full.stem not in (name.stem for name in names)
+        return not plan.full.is_guessed and plan.full.stem not in (name.stem for name in names)

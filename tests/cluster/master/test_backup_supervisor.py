@@ -26,6 +26,10 @@ def report(block, **more):
     print(json.dumps({"status": status, "needed_from": block and block + 1}), flush=True)
 """
 
+UNRESTORABLE = (
+    '{"status": {"timeline": 1, "block": 10, "full_block": 0}, "restore_fault": "a file is lost"}'
+)
+
 
 @pytest.fixture
 def supervising(tmp_path, monkeypatch):
@@ -146,6 +150,7 @@ def test_the_next_leading_master_expects_a_backup_only_in_the_same_place(supervi
         ("sys.stdin.read(); report(0, fault='full')", "lacks the blocks 8 to 10 (full). "),
         ("sys.stdin.read(); report(10)", "has no full backup yet. "),
         ("sys.stdin.read(); report(10, full_block=0, gap_end=9)", "ends before block 9. "),
+        (f"sys.stdin.read(); print({UNRESTORABLE!r})", "can't be restored: a file is lost. "),
         ("import time; time.sleep(999)", "lacks the blocks 8 to 10. "),
     ],
 )

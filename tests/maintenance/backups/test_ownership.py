@@ -1,10 +1,10 @@
 """A cluster that is behind its backup takes the place over only if it is told to, and lost records come back."""
 
-from random import Random
+import re
 
 import pytest
 
-from quarkparsec.errors import Corrupt, Unavailable
+from quarkparsec.errors import Corrupt
 from quarkparsec.maintenance.backups.layout import BlockId
 from quarkparsec.maintenance.backups.ownership import (
     NOTED_BLOCKS_MAX,
@@ -20,7 +20,6 @@ from tests.maintenance.backups.worlds import (
     add_full,
     backed_up,
     empty_chain,
-    failing,
     restore,
     store_all,
 )
@@ -117,20 +116,64 @@ def test_pruning_does_not_turn_another_history_into_a_gap(mark):
             behind.writer(files).store_next(9)
 
 
-@pytest.mark.parametrize("has_stored_the_end", [False, True])
-def test_a_timeline_whose_end_is_pruned_is_continued_only_by_who_has_stored_it(has_stored_the_end):
+def test_a_timeline_whose_end_is_pruned_is_continued_by_who_has_stored_that():
     chain = empty_chain()
-    files, writer = backed_up(chain, 3, 3)
-    if has_stored_the_end:
-        files.before = failing(Random(0), 1)
-        with pytest.raises(Unavailable):
-            writer.store_next(0)
-        files.before = lambda: None
-    else:  # an old copy, which hasn't reached the place before it has pruned
-        chain = chain.copy(3, chain.mark)
+    files, _ = backed_up(chain, 3, 3)
+    chain.grow(9)
+    chain.oldest = 10
+    assert chain.writer(files).store_next(9).timeline == 1
+
+
+@pytest.mark.parametrize("mark", ["first", "another"])
+def test_a_cluster_that_has_pruned_before_it_reaches_the_place_must_be_told_unless_it_follows(
+    mark,
+):
+    files, _ = backed_up(lost := empty_chain(), 3, 3)
+    chain = lost.copy(3, mark)
     chain.grow(9, after_s=2)
     chain.oldest = 10
-    assert chain.writer(files).store_next(9).timeline == (1 if has_stored_the_end else 2)
+    with pytest.raises(BehindBackup, match="may be behind its backup"):
+        chain.writer(files).store_next(9)
+    chain.follows = True
+    assert chain.writer(files).store_next(9).timeline == 2
+
+
+def test_a_new_chain_that_began_on_a_bare_mount_point_does_not_take_the_disk_over():
+    files, _ = backed_up(empty_chain(), 3, 3)
+    disk, files.contents, chain = files.contents, {}, empty_chain().copy(0, "new")
+    writer = chain.writer(files)
+    chain.grow(9, after_s=2)
+    assert store_all(writer).timeline == 1
+    files.contents = dict(disk)
+    with pytest.raises(BehindBackup):
+        writer.store_next(9)
+    assert files.contents == disk
+
+
+@pytest.mark.parametrize("lost", ["/full/", "/full/.*json"], ids=["all", "the manifest"])
+def test_a_timeline_without_a_usable_full_backup_is_not_hidden_either(lost):
+    files, _ = backed_up(empty_chain(), 3)
+    files.contents = {
+        path: stored for path, stored in files.contents.items() if not re.search(lost, path)
+    }
+    with pytest.raises(BehindBackup, match="reaches block 3"):
+        check_new_chain_hides_nothing(Repository(files), 0, 0)
+
+
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_a_permission_that_is_given_without_need_is_used_up_too(has_begun):
+    chain = empty_chain()
+    files = backed_up(chain, 2)[0] if has_begun else MemoryFiles()
+    writer = chain.writer(files, takes_over=1)
+    for _ in range(2):
+        chain.grow()
+        assert (
+            store_all(writer).timeline
+            == chain.writer(files, takes_over=1).store_next(0).timeline
+            == 2
+        )
+    with pytest.raises(BehindBackup):
+        check_new_chain_hides_nothing(Repository(files), 0, 1)
 
 
 @pytest.mark.parametrize(
@@ -152,6 +195,11 @@ def test_damage_never_revives_an_abandoned_timeline(lost, has_note):
         chain.note.write(NotedBlocks())
     chain.oldest = 12
     chain.grow(2, after_s=2)
+    if not has_note and lost != ["2/head.json"]:
+        with pytest.raises(BehindBackup, match="may be behind"):
+            chain.writer(files).store_next(200)
+        assert files.of_timeline(1) == abandoned
+        return
     end = store_all(chain.writer(files), 200)
     add_full(files, end.timeline, chain, 200)
     expire(Repository(files), end.timeline, 1)

@@ -3,6 +3,7 @@
 from itertools import pairwise
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.errors import Corrupt, Incompatible, InvalidInput, Rejected
 from quarkparsec.maintenance.backups import layout
@@ -130,3 +131,33 @@ def test_what_is_no_repository_of_this_release_is_named():
     files.contents[layout.MARK_FILE] = b'{"format": 2}'
     with pytest.raises(Incompatible, match="has format 2"):
         RestorePlan(Repository(files), RestoreTarget())
+
+
+@pytest.mark.parametrize("manifest", [None, b""])
+def test_a_full_backup_without_its_manifest_is_the_last_resort(manifest):
+    chain = empty_chain()
+    files, writer = backed_up(chain, 3)
+    add_full(files, 1, chain, made_s=1)
+    chain.grow(2)
+    store_all(writer)
+    for path in reversed(
+        [path for path in files.of_timeline(1, "full") if path.endswith(".json")]
+    ):
+        assert restore(files, chain).notes == []
+        files.contents[path] = manifest
+        files.contents = {
+            path: stored for path, stored in files.contents.items() if stored is not None
+        }
+    restored = restore(files, chain)
+    assert restored.head == chain.block(5)
+    assert "/000000000003-1-" in str(*restored.notes)
+
+
+def test_a_manifest_with_a_wrong_time_gives_no_block_after_the_target():
+    chain = empty_chain()
+    files, _ = backed_up(chain, 3)
+    Repository(files).write_manifest(
+        1, replace(add_full(files, 1, chain, made_s=1), block_time_s=0)
+    )
+    with pytest.raises(Corrupt, match="doesn't match its manifest"):
+        restore(files, chain, time_s=chain.block(1).header.timestamp)

@@ -70,7 +70,7 @@ CAROL = f"age1{'c' * 58}"
 
 
 @pytest.mark.parametrize("between", [",", ", ", "\n", "\r\n", "\n\n# a comment\n", " ", "\t"])
-@pytest.mark.parametrize("comment", ["", " alice@office", " the key of Alice"])
+@pytest.mark.parametrize("comment", ["", " alice@office", " Alice, of the team ops"])
 def test_every_key_of_a_list_counts_whatever_stands_between_them(between, comment):
     for keys in permutations([ALICE + comment, BOB + comment, CAROL]):
         assert split_keys(f"\ufeff{between.join(keys)}{between}") == list(keys)
@@ -91,6 +91,9 @@ def test_no_key_hides_in_the_comment_of_another(between):
         f"{ALICE} AGE-SECRET-KEY-1X",
         f"{ALICE}\nbob",
         "",
+        f"{ALICE} alice,{CAROL[1:]}",
+        f"{ALICE} alice,bob.pub",
+        f"{ALICE},bob",
         "# none",
     ],
 )

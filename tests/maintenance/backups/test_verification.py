@@ -62,7 +62,7 @@ def test_an_idle_chain_has_each_of_its_equal_full_backups_verified():
     files, _ = backed_up(chain)
     add_full(files, 1, chain, made_s=1)
     files.contents[next(path for path in files.contents if path.endswith(".qpbackup"))] = b"x"
-    assert "-0-abab" in str(*verify(files, chain).failures)
+    assert "/000000000000-0-" in str(*verify(files, chain).failures)
 
 
 def test_an_abandoned_timeline_is_verified_too_unless_one_is_named():

@@ -224,8 +224,8 @@ def upload_full(files, timeline, chain, made_s, recipients=(), size_bytes=1):
     """Store the file of `add_full`, and return its manifest, which isn't stored."""
     root = chain.block(chain.head)
     block, time_s = BlockId.of(root), root.header.timestamp
-    manifest = Manifest(block, time_s, made_s, size_bytes, "ab" * 32, tuple(recipients))
-    _HISTORIES[block] = chain.blocks[1 : chain.head + 1]
+    manifest = Manifest(block, time_s, made_s, size_bytes, root.hash.hex(), tuple(recipients))
+    _HISTORIES[manifest.stem] = chain.blocks[1 : chain.head + 1]
     files.write(f"{layout.full_folder(timeline)}/{manifest.file_name}", b"?" * size_bytes)
     return manifest
 
@@ -329,7 +329,7 @@ def run_plan(plan, genesis, allowed, keys):
     if files.read(plan.full_path, full.size_bytes) != b"?" * full.size_bytes:
         raise Corrupt(f"{plan.full_path} is damaged")
     databases = new_import(genesis)
-    for given in _HISTORIES[full.block]:
+    for given in _HISTORIES[full.stem]:
         databases.add(given._replace(signature=None))
 
     def fetch(file, bytes_max):

@@ -124,13 +124,14 @@ def test_neither_a_restart_without_data_nor_an_old_copy_hides_the_backup(tmp_pat
         last = head_of(cluster)
     shutil.rmtree(cluster.data_dir)
     status, said = launch(cluster.data_dir, *flags)
-    assert (status, f"reaches block {last}," in " ".join(said.split())) == (1, True), said
+    assert (status, f"reaches block {last}." in " ".join(said.split())) == (1, True), said
     assert not cluster.data_dir.exists()
 
     copy.rename(cluster.data_dir)
     with cluster:
         until_backup(cluster, lambda backup: backup["trouble"], "the old copy is content")
-        assert "is behind its backup" in " ".join(succeeds(cluster, "status").split())
+        said = " ".join(succeeds(cluster, "status").split())
+        assert ("is behind its backup" in said, "Everything works" in said) == (True, False)
     assert f"up to block {last} " in restored(place, tmp_path / "restored")[1]
     with RunningCluster(cluster.data_dir, "--backup-take-over", "1") as cluster:
         assert until_stored(cluster)["timeline"] == 2

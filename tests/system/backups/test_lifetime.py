@@ -2,6 +2,7 @@
 
 import contextlib
 import hashlib
+import re
 
 import psutil
 import pytest
@@ -102,6 +103,15 @@ def test_a_full_backup_that_is_deleted_is_made_anew(place, tmp_path):
             path.unlink()
         wait_for(lambda: any(place.glob("timelines/1/full/*.json")), "the loss isn't noticed")
     restored(place, tmp_path / "restored")
+    with cluster:  # a stop looks at the place, so it notices a loss at once
+        until_stored(cluster)
+        pay_at(cluster)
+        until_stored(cluster)
+        for path in place.glob("timelines/1/full/*"):
+            path.unlink()
+    said = " ".join((cluster.data_dir.parent / "launcher.log").read_text().split())
+    is_made_anew = any(place.glob("timelines/1/full/*.json"))
+    assert is_made_anew or re.search("Warning: .*(complete full backup|full backup yet)", said)
 
 
 def test_pruning_waits_for_a_folder_that_is_away_and_then_gives_up(place, tmp_path):

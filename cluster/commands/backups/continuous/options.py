@@ -107,4 +107,5 @@ def check_no_repository_options(context: click.Context) -> None:
         if getattr(option, "heading", "") == HEADING and source is ParameterSource.COMMANDLINE:
             raise click.UsageError(
                 f"{option.opts[0]} is for the folder or the bucket of a continuous backup, not for one file"
+                + "; first decrypt that with `age --decrypt`" * (option.name == "key_files")
             )

@@ -138,7 +138,7 @@ class RepositoryReader:
                 for piece in self._place.download(self._plan.full_path):
                     checksum.update(piece)
                     write(piece)
-            if checksum.hexdigest() == self._plan.full.sha256:
+            if checksum.hexdigest().startswith(self._plan.full.sha256):
                 file.seek(0)
                 return True
         return False

@@ -43,6 +43,7 @@ from quarkparsec.maintenance.backups.block_writer import BlockWriter
 from quarkparsec.maintenance.backups.housekeeping import QUIET_FAILURES, Housekeeper, Schedule
 from quarkparsec.maintenance.backups.ownership import BehindBackup, Owner
 from quarkparsec.maintenance.backups.repository import PlaceFull, Repository
+from quarkparsec.maintenance.backups.restore_plan import RestorePlan, RestoreTarget
 from quarkparsec.maintenance.backups.settings import parse_period_s
 from quarkparsec.maintenance.backups.timelines import KeptBlocks
 from quarkparsec.network.block_range import BlockRange
@@ -230,11 +231,27 @@ def _store_in_rounds(
             failures, is_done = 0, not (end.is_behind or end.awaits_signature)
             pause_s = 0 if end.is_behind else began_s + ROUND_MS / 1000 - time.monotonic()
             status, needed_from = housekeeper.report()
-            _send_report(WriterReport(replace(status, fault=one_line(status.fault)), needed_from))
+            report = WriterReport(replace(status, fault=one_line(status.fault)), needed_from)
+            _send_report(report)
+            # Files may have gone since the last inspection, and the operator may delete the data directory next.
+            if is_last and is_done and (fault := _restore_fault(writer.repository, end.timeline)):
+                _send_report(replace(report, restore_fault=fault))
         if is_last and is_done:
             return
         is_last = bool(select.select([sys.stdin], [], [], max(0, pause_s))[0])
     raise Unavailable("its housekeeping has failed; the master's log has the reason")
+
+
+def _restore_fault(repository: Repository, timeline: int) -> str | None:
+    """Return why the names of the files show that `timeline` can't be restored; None if they don't, or can't be
+    read."""
+    try:
+        RestorePlan(repository, RestoreTarget(timeline=timeline), binding={}).check_is_complete()
+    except Unavailable:
+        return None
+    except QuarkparsecError as error:
+        return format_error(error)
+    return None
 
 
 def _cluster_marks(identity: Identity) -> list[str]:

@@ -149,7 +149,7 @@ def test_a_new_chain_is_refused_in_a_place_with_blocks_unless_it_follows_or_take
         before=config if is_remembered else WITHOUT,
         is_new=True,
     )
-    with pytest.raises(Rejected, match=r"behind its backup.* block 2,.*quarkparsec restore"):
+    with pytest.raises(Rejected, match=r"behind its backup.* block 2\..*quarkparsec restore"):
         start(config)
     start(with_backup(config, {"take_over": 1}))
     start(replace(config, follow=("http://127.0.0.1:1",)))
