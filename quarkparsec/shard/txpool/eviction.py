@@ -9,6 +9,8 @@ The first to go is the last transaction of
 If there is no such account, the cheapest transaction decides. Prices are compared as in geth: by the effective tip in
 the next block, then by the fee cap, and then by the tip. geth also keeps a fifth of its pool by fee cap alone, so
 that a high cap can push out a high tip. Here it can't.
+
+A sender below its guarantee loses a queued transaction of its own only if no other account's gives way.
 """
 
 from __future__ import annotations
@@ -105,11 +107,12 @@ class EvictionOrder:
                 heappush(self._by_tip, entry)
                 heappush(self._by_fee_cap, _fee_cap_first(entry))
 
-    def first(self, base_fee: int) -> Pooled | None:
-        """Return the transaction that is the first to go at `base_fee`; None if the pool is empty."""
+    def first(self, base_fee: int, spared: Recipient | None = None) -> Pooled | None:
+        """Return the transaction that is the first to go at `base_fee`, of any account but `spared`; None if there is
+        none. The time grows with the transactions of `spared`."""
         if not self._is_built:
             self._build()
-        by_tip, by_fee_cap = self._top(self._by_tip), self._top(self._by_fee_cap)
+        by_tip, by_fee_cap = self._top(self._by_tip, spared), self._top(self._by_fee_cap, spared)
         if by_tip is None or by_fee_cap is None:
             return None
         tip_price = price_of(by_tip.transaction, base_fee)
@@ -122,7 +125,16 @@ class EvictionOrder:
         heapify(self._by_tip)
         heapify(self._by_fee_cap)
 
-    def _top(self, heap: list[_Entry]) -> Pooled | None:
+    def _top(self, heap: list[_Entry], spared: Recipient | None) -> Pooled | None:
+        """Return the first current transaction in `heap` that isn't from `spared`."""
+        set_aside = []
+        while (item := self._current_top(heap)) and item.transaction.sender == spared:
+            set_aside.append(heappop(heap))
+        for entry in set_aside:
+            heappush(heap, entry)
+        return item
+
+    def _current_top(self, heap: list[_Entry]) -> Pooled | None:
         """Drop the outdated entries at the top of `heap`, and return the transaction of the first current one."""
         while heap:
             _, _, _, _, arrival, version, transaction_hash = heap[0]

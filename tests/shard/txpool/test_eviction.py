@@ -101,6 +101,18 @@ class Model:
         return ""
 
     def _evict_for(self, new):
+        """A sender below its guarantee tries the other accounts first, if its own transaction would be the first to
+        go."""
+        others = [each for each in SENDERS if each != new.sender]
+        is_spared = len(self.of(new.sender)) < self.limits.account_guaranteed
+        if is_spared and self._first(SENDERS).sender == new.sender and any(map(self.of, others)):
+            refusal = self._evict_from(self._first(others), new)
+            self.seen["spared"] += not refusal
+            if not (refusal and self.queued(new.sender)):
+                return refusal
+        return self._evict_from(self._first(SENDERS), new)
+
+    def _first(self, senders):
         def excess(sender):
             return max(0, len(self.of(sender)) - self.limits.account_guaranteed)
 
@@ -108,14 +120,16 @@ class Model:
             standing = not self.queued(each.sender), -excess(each.sender)
             return standing, self.price(each), -each.nonce, -self.waiting.index(each)
 
-        tails = [self.of(each)[-1] for each in SENDERS if self.queued(each) or excess(each)]
-        first = min(tails or self.waiting, key=rank)
+        tails = [self.of(each)[-1] for each in senders if self.queued(each) or excess(each)]
+        return min(tails or [each for each in self.waiting if each.sender in senders], key=rank)
+
+    def _evict_from(self, first, new):
         own = self.of(first.sender)
         if self.queued(first.sender):
             reason, gone = "queued", first
         elif first.sender == new.sender:
             return "txpool is full"
-        elif tails and len(own) > len(self.of(new.sender)) + 1:
+        elif len(own) > max(self.limits.account_guaranteed, len(self.of(new.sender)) + 1):
             reason, gone = "too many", first
         elif self.price(new) <= self.price(first):
             return "transaction underpriced"
@@ -196,6 +210,7 @@ def test_the_pool_does_what_the_model_does(stale_max, monkeypatch):
     evictions = {"queued", "too many", "outbid", "outbid before a better one"}
     refusals = {"transaction underpriced", "replacement transaction underpriced", "txpool is full"}
     assert seen.keys() >= {*evictions, *refusals, "a replacement frees money"}
+    assert seen["spared"]
 
 
 def _priced_by(price_of):
@@ -243,6 +258,15 @@ def test_a_full_pool_compares_the_tips_of_the_next_block(fee_cap, tip, is_taken)
     said = offer(pool, signed(CAROL, price=fee_cap, tip=tip), 100)
     assert said == ("" if is_taken else "transaction underpriced")
     assert pool.find(better.hash)
+
+
+@pytest.mark.parametrize(("own_nonce", "new_nonce"), [(0, 1), (1, 0)], ids=["the next", "a gap"])
+def test_a_high_offer_evicts_another_account_instead_of_its_own(own_nonce, new_nonce):
+    pool = Pool(RULES, Limits(pool_transactions=2))
+    own, new = signed(ALICE, own_nonce, 100, 1), signed(ALICE, new_nonce, 100, 90)
+    for each in (own, signed(BOB, price=100, tip=2), new):
+        assert not offer(pool, each)
+    assert ({each.hash for each in pool}, pool.pending_nonce(ALICE)) == ({own.hash, new.hash}, 2)
 
 
 def test_a_new_base_fee_sorts_nothing_again_and_outdated_entries_do_not_pile_up(monkeypatch):
