@@ -57,6 +57,7 @@ _USED: Final = frozenset(
 _USED_OF_CONFIG: Final = frozenset(
     {"chainid", "zerobasefee", "contractsizelimit", "allowfeerecipients", "comment"}
 )
+_PARTLY_USED: Final = ("upgrades", "rewardmanagerconfig")
 _EARLIER_FORKS: Final = (
     *(
         "homestead",
@@ -124,7 +125,7 @@ def translate_genesis(file: Fields, draft: Translation) -> None:
     _take_coinbase(top, "coinbase", draft)
     take_rewards(config, draft)
     draft.leave_out(
-        "the rest of upgrades" if name == "upgrades" and draft.is_base else name
+        f"the rest of {name}" if name.lower() in _PARTLY_USED and draft.is_base else name
         for name in written.entries
         if name.lower() not in used and not name.lower().startswith(_EARLIER_FORKS)
     )
@@ -334,7 +335,9 @@ def _warn_of_unused_fields(unused: Mapping[str, object], draft: Translation) -> 
     for path, instead in _unsupported_fields(unused, ""):
         first.setdefault(instead, path)
     for instead, path in first.items():
-        draft.warn(f"{path} isn't carried over: {instead}")
+        # Where the reward manager sends the fees is taken over (`subnet_rewards`).
+        subject = f"the contract of {path}" if instead == _INSTEAD["rewardmanagerconfig"] else path
+        draft.warn(f"{subject} isn't carried over: {instead}")
 
 
 def _warn_of_airdrop(file: Fields, draft: Translation) -> None:

@@ -64,7 +64,9 @@ def take_rewards(config: Fields, draft: Translation) -> None:
         draft.take("collect_base_fee", True, f"all fees for {payee}, which becomes the coinbase")
         draft.fields["coinbase"] = data(address)
     if draft.is_base and time > int(draft.fields["timestamp"], 16):
-        draft.warn(f"{_MANAGER} holds from block 0, instead of time {time}")
+        draft.warn(
+            f"the fees go where the last {_MANAGER} sends them from block 0, instead of time {time}"
+        )
 
 
 def _last_rewards(config: Fields, draft: Translation) -> _Rewards:

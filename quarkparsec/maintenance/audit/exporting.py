@@ -190,6 +190,8 @@ class Export:
             yield "only Besu keeps a base fee fixed, at its --min-gas-price: geth ignores fixedBaseFee"
         elif self._rules.min_base_fee:
             yield "the format has no lowest base fee"
+        if self._rules.collect_base_fee:
+            yield "the format can't pay the base fee to the coinbase, so that is burned"
 
     # --- the fields
 

@@ -223,7 +223,8 @@ class RollForward:
             raise Rejected(
                 f"{problem}. Perhaps the cluster that wrote the backup lacked the producer's key, "
                 f"or was restored and hadn't resumed producing. The last good block "
-                f"is {covered}; --to-block {covered} restores up to there. If you trust the backup, add --force"
+                f"is {covered}; --to-block {covered} restores up to there. "
+                "If you trust the backup, restore it with --force"
             )
         yield f"Warning: {problem}"
 

@@ -126,6 +126,7 @@ def test_a_file_keeps_the_fee_rules_and_the_deny_list_or_names_their_loss():
     notes = exported(**rules)[1]
     assert "no deny-list" in notes
     assert "no lowest base fee" in notes
+    assert "can't pay the base fee to the coinbase" in exported(collect_base_fee=True)[1]
     foreign, _ = exported(fixed_base_fee="0x9")
     assert (foreign["config"]["fixedBaseFee"], foreign["baseFeePerGas"]) == (True, "0x9")
 
