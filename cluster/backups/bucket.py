@@ -232,7 +232,7 @@ class Bucket:
             )
         if status == HTTPStatus.INSUFFICIENT_STORAGE or _FULL.search(code):
             return PlaceFull(
-                f"{self} is full ({summary}); give it more room, delete old timelines, or lower --backup-keep"
+                f"{self} is full ({summary}); give it more room, or keep less there (timelines, --backup-keep)"
             )
         if status in _REFUSED and code not in _RETRYABLE:
             return Rejected(

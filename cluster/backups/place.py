@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator
 from pathlib import Path
 from typing import BinaryIO, Protocol
 
@@ -16,13 +15,10 @@ from quarkparsec.maintenance.backups.settings import parse_bucket_url
 
 
 class Place(Files, Protocol):
-    """A repository's files, with streaming for those that are too large for memory."""
+    """A repository's files, with an upload for those that are too large for memory."""
 
     def upload(self, path: str, file: BinaryIO) -> None:
         """Store the rest of the open `file` under `path`, like `write`."""
-
-    def download(self, path: str, start: int = 0) -> Iterator[bytes]:
-        """Yield the contents of `path` from byte `start` on, in pieces. Raises Corrupt if the file is missing."""
 
 
 def open_place(text: str, data_dir: Path = Path()) -> Place:

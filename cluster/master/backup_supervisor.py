@@ -75,6 +75,8 @@ class BackupSupervisor:
         self._began_ms = self._reported_ms = now_ms()
         self._writer: asyncio.subprocess.Process | None = None
         self._is_finishing = False
+        self.left_undone: str | None = None
+        """What the backup lacked when this master lost its leadership, if anything."""
         self._restore_fault = ""
         """Why a restore would fail, if the writer has found that at its end."""
         self._place: Final = (
@@ -126,8 +128,10 @@ class BackupSupervisor:
         finally:
             supervising.cancel()
             self._terminate_writer()
-            if not self._is_finishing and (lack := self._lack(self._machine.head.number)):
-                log.warning("%s. The next leading master goes on with it", lack)
+            if not self._is_finishing:
+                self.left_undone = self._lack(self._machine.head.number)
+                if self.left_undone:
+                    log.warning("%s. The next leading master goes on with it", self.left_undone)
 
     async def _finish(self, supervising: asyncio.Task[None]) -> None:
         """Let the writer store the blocks up to the present head, and tell the operator if it doesn't."""
@@ -140,11 +144,11 @@ class BackupSupervisor:
                 if supervising.done():
                     break
                 say_while_stopping(f"Waiting for the continuous backup to store block {head}…")
-        if lack := self._lack(head):
+        # The gateways of this machine have stopped, but those of other hosts still return receipts.
+        has_other_hosts = len({master.host for master in self._identity.config.masters}) > 1
+        if lack := self._lack(self._machine.head.number if has_other_hosts else head):
             cause = f" ({self._status.fault})" if self._status.fault else ""
-            log.warning("%s%s", lack, cause)
-            remedy = "The backup goes on only while the cluster runs, so keep the data directory"
-            say_while_stopping(f"Warning: {lack}{cause}. {remedy}")
+            warn_at_stop(f"{lack}{cause}", has_other_hosts=has_other_hosts)
 
     def _lack(self, head: int) -> str | None:
         """Return what a restore from the backup would lack of the chain up to block `head`; None if nothing."""
@@ -259,3 +263,12 @@ class BackupSupervisor:
             )
         if status.full_made_s != before.full_made_s and status.full_block is not None:
             log.info("the last verified full backup is of block %d", status.full_block)
+
+
+def warn_at_stop(lack: str, *, has_other_hosts: bool) -> None:
+    """Tell the operator who stops this master what the backup lacks."""
+    log.warning("%s", lack)
+    writer = "a majority of the hosts" if has_other_hosts else "the cluster"
+    say_while_stopping(
+        f"Warning: {lack}. The backup goes on only while {writer} runs, so keep the data directory"
+    )

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from collections.abc import Callable
 from contextlib import closing, suppress
 from typing import Final, NamedTuple
 
@@ -21,6 +22,7 @@ from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.monitor import disk_monitor
 from cluster.disk.pruning import Pruning
 from cluster.gateway.process import serve
+from cluster.master.backup_supervisor import warn_at_stop
 from cluster.master.consensus.etcd_client import Access, Etcd, etcd_access
 from cluster.master.consensus.etcd_log import Deposed, EtcdLog, LogStore, prefix_of
 from cluster.master.consensus.leadership import Leadership
@@ -72,6 +74,8 @@ class _Term(NamedTuple):
     transfer: LeaderTransfer
     health: HealthMonitor
     time_offset: int | None
+    note_backup_lack: Callable[[str | None], None]
+    """Receives what the continuous backup lacks when the term ends."""
 
 
 async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None:
@@ -169,19 +173,31 @@ async def _alternate_roles(
 ) -> None:
     """Alternate for ever between being a standby and leading. Raises all errors but Deposed."""
     transfer, known, prefix = LeaderTransfer(name), NOBODY, prefix_of(identity.genesis.hash)
+    lack: str | None = None
+
+    def note_lack(found: str | None) -> None:
+        nonlocal lack
+        lack = found
+
     while True:
         with closing(
             Standby(identity, name, database, access, meter, transfer, loss_monitor)
         ) as standby:
             standby.link.last_health = known  # it may lead again before any other master does
-            leadership = await standby.until_leading()
+            try:
+                leadership = await standby.until_leading()
+            except asyncio.CancelledError:
+                # If no other master has led since, the other hosts were stopped first.
+                if lack and standby.link.last_health is known:
+                    warn_at_stop(lack, has_other_hosts=True)
+                raise
         health = HealthMonitor(
             identity.present_config, name, access, standby.link.last_health, loss_monitor, prefix
         )
         etcd = Etcd(standby.access)
         store = LogStore(database, EtcdLog(etcd, identity.genesis.hash), leadership.claim)
         try:
-            term = _Term(leadership, transfer, health, standby.link.time_offset)
+            term = _Term(leadership, transfer, health, standby.link.time_offset, note_lack)
             await _lead(identity, name, store, meter, begun, term)
         except Deposed as deposed:
             log.warning(
@@ -209,7 +225,7 @@ async def _lead(
         master = Master(identity, credentials, store, meter)
         ends = [master.driver.failed]
     else:
-        leadership, transfer, health, _ = term
+        leadership, transfer, health, *_ = term
         master = Master(identity, credentials, store, meter, leadership.promise_ms, health)
         keeping = leadership.keep(
             transfer, lambda: transfer.shown(now_ms(), master.machine.topology, master.reach)
@@ -232,6 +248,8 @@ async def _lead(
         if bus is not None:
             bus.close()
         master.close()
+        if term is not None:
+            term.note_backup_lack(master.backup.left_undone)
         for end in ends:
             end.cancel()
         await asyncio.gather(*ends, return_exceptions=True)

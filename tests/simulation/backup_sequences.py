@@ -14,6 +14,7 @@ import re
 from random import Random
 
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
+from quarkparsec.maintenance.backups.layout import parse_full_name
 from quarkparsec.maintenance.backups.ownership import BehindBackup
 from quarkparsec.maintenance.backups.repository import PlaceFull, Repository
 from quarkparsec.maintenance.backups.retention import unverified_files
@@ -125,6 +126,7 @@ class Sequence:
 
     def start(self):
         """Kill the cluster, and start it again."""
+        self.started_s = self.now_s
         every_s = self.chance.choice([15, 10**6, 10**6])
         options = {"every_s": every_s, "keep": self.keep, "takes_over": self.takes_over}
         self.running = Running(self.files, self.chain, self.keys, full_bytes=2_000, **options)
@@ -148,6 +150,10 @@ class Sequence:
         self.calm_rounds = 0 if self.files.failure_rate else self.calm_rounds + 1
         if self.calm_rounds > 12 and not self.is_damaged:
             copies = unverified_files(Repository(self.files), status.timeline)
+            # An earlier process's file is kept until it can get its manifest.
+            is_troubled = self.files.loses_manifests or self.files.quota is not None
+            since_s = self.started_s if is_troubled else 0
+            copies = [name for name in copies if parse_full_name(name).made_s > since_s]
             require(len(copies) <= 1, "a failed copy is left")
         if self.promise and status.timeline != self.promise[0]:
             self.abandoned[self.promise[0]] = self.files.of_timeline(self.promise[0])
@@ -164,6 +170,7 @@ class Sequence:
         if self.keys is None and repository.is_encrypted():
             self.keys = Keys("alice")
             self.start()
+        self.calm_rounds = 0
         for _ in range(24):
             status = self.round(grows=False)
             if isinstance(refusal := self.running.writer.failure, BehindBackup):

@@ -208,6 +208,8 @@ class BackupReader:
     def _read_version(self) -> int:
         line = self._file.readline(BACKUP_LINE_BYTES_MAX)
         found = re.fullmatch(_TITLE + rb"([0-9]{1,9})\n", line)
+        if line.startswith(b"age-encryption.org/"):
+            raise Corrupt(f"{self._name} is encrypted; first decrypt it with `age --decrypt`")
         if found is None:
             raise Corrupt(f"{self._name} is not a QuarkParsec backup")
         if int(found[1]) not in (FORMAT_VERSION, SUMMARY_VERSION):

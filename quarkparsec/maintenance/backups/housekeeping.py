@@ -7,14 +7,18 @@ at a time, and stores missing blocks again. If those are pruned, only a new full
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from math import inf
 from typing import Final, NamedTuple, Protocol
+
+from msgspec.structs import replace
 
 from quarkparsec.errors import PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.maintenance.backups import layout
 from quarkparsec.maintenance.backups.block_writer import BlockWriter
-from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, Manifest
+from quarkparsec.maintenance.backups.layout import GROUP_BLOCKS, BlockId, Manifest
 from quarkparsec.maintenance.backups.ownership import OpenTimeline
 from quarkparsec.maintenance.backups.repository import PlaceFull
 from quarkparsec.maintenance.backups.retention import (
@@ -23,6 +27,7 @@ from quarkparsec.maintenance.backups.retention import (
     is_full_due,
     unverified_files,
 )
+from quarkparsec.maintenance.backups.timelines import KeptBlocks
 from quarkparsec.wire.health import BackupStatus
 
 INSPECTION_S: Final = 30
@@ -80,6 +85,8 @@ class Housekeeper:
         self._making_from: int | None = None
         """The first block that the full backup in progress may need; None if none is in progress."""
         self._full_failure: Unavailable | None = None
+        self._failing_since_s = inf
+        """When the first full backup began that this housekeeper has started since its last successful one."""
         self._keep = schedule.keep
         """How many full backups stay at present: one fewer while a full place waits for the next."""
         self._inspection_fault = ""
@@ -151,7 +158,7 @@ class Housekeeper:
         try:
             if not self._maker.is_stored():
                 return
-            self._full_failure, self._keep = None, self._schedule.keep
+            self._full_failure, self._keep, self._failing_since_s = None, self._schedule.keep, inf
         except Unavailable as failure:
             self._full_failure = failure
         self._retries.note(monotonic_s, has_failed=self._full_failure is not None)
@@ -179,6 +186,7 @@ class Housekeeper:
             self._full_failure = None
         elif self._retries.allows(monotonic_s) and self._writer.opener.is_open:
             self._maker.start(opened.number)
+            self._failing_since_s = min(self._failing_since_s, now_s)
             self._making_from = opened.head.last.number
 
     # --- inspections
@@ -207,12 +215,46 @@ class Housekeeper:
         repository, timeline = self._repository, opened.number
         if self._making_from is None and (names := unverified_files(repository, timeline)):
             # Only a leading master answers. So no later leader's upload is among these files.
-            self._writer.chain.kept()
-            repository.files.delete(layout.full_folder(timeline), names)
+            kept = self._writer.chain.kept()
+            folder, candidates = layout.full_folder(timeline), self._may_be_whole(names, kept)
+            repository.files.delete(folder, [name for name in names if name not in candidates])
+            for name, full in candidates.items():
+                if not self._adopt(timeline, full, kept):
+                    repository.files.delete(folder, [name])
         if self._is_expiry_due:
             self._older = iter(())  # it would store the expired blocks again
             expire(repository, timeline, self._keep)
             self._is_expiry_due = False
+
+    def _may_be_whole(self, names: list[str], kept: KeptBlocks) -> dict[str, Manifest]:
+        """Return those of the files `names` that may be good full backups, with what their names tell.
+
+        This writer's own failed uploads aren't among them, because reading them back may be what has failed.
+        """
+        guessed = {name: Manifest.from_name(name, 0) for name in names}
+        return {
+            name: full
+            for name, full in guessed.items()
+            if full and full.block.number <= kept.head and full.made_s < self._failing_since_s
+        }
+
+    def _adopt(self, timeline: int, full: Manifest, kept: KeptBlocks) -> bool:
+        """If the file of `full`, which lacks its manifest, has the checksum in its name, write that manifest and
+        return True. The file was audited before its upload."""
+        checksum, size_bytes = hashlib.sha256(), 0
+        path = f"{layout.full_folder(timeline)}/{full.file_name}"
+        for piece in self._repository.files.download(path):
+            checksum.update(piece)
+            size_bytes += len(piece)
+        if not checksum.hexdigest().startswith(full.sha256):
+            return False
+        full = replace(full, size_bytes=size_bytes, sha256=checksum.hexdigest())
+        if full.block.number >= kept.oldest:
+            block = self._writer.chain.block(full.block.number)
+            full = replace(full, block=BlockId.of(block), block_time_s=block.header.timestamp)
+        with suppress(PlaceFull):  # expiry makes room for the next attempt
+            self._repository.write_manifest(timeline, full)
+        return True
 
     def _read_last_full(self, opened: OpenTimeline) -> None:
         """Read the last full backup's manifest. If that is another one than before, other blocks must follow it."""

@@ -55,6 +55,9 @@ class Files(Protocol):
     def read(self, path: str, bytes_max: int) -> bytes | None:
         """Return the file at `path`; None if there is none. Raises Corrupt if it is larger than `bytes_max`."""
 
+    def download(self, path: str, start: int = 0) -> Iterator[bytes]:
+        """Yield the contents of `path` from byte `start` on, in pieces. Raises Corrupt if the file is missing."""
+
     def write(self, path: str, contents: bytes) -> None:
         """Create or replace a file, atomically and durably."""
 

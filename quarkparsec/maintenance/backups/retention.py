@@ -62,7 +62,7 @@ def is_full_due(
 def unverified_files(repository: Repository, timeline: int) -> list[str]:
     """Return the names of the files in the full backups' folder of `timeline` that no manifest belongs to.
 
-    Unless a full backup is being made, they are what failed or killed ones have left.
+    Unless a full backup is being made, they have lost their manifests, or failed backups have left them.
     """
     files, folder = repository.files, layout.full_folder(timeline)
     names = files.list(folder)

@@ -103,7 +103,7 @@ class RollForward:
         full, head = self._plan.full, self._chain.head
         name = f"{self._plan.repository}/{self._plan.full_path}"
         if full.is_guessed and head.number == full.block.number:
-            yield f"Warning: the manifest of {name} is missing or damaged"
+            yield f"Warning: the manifest of {name} was lost or damaged"
         elif (BlockId.of(head), head.header.timestamp) != (full.block, full.block_time_s):
             raise Corrupt(f"{name} doesn't match its manifest")
 

@@ -149,6 +149,10 @@ class Verification:
             if is_current:
                 self.reached.append(rehearsal.reached)
                 self.notes.extend(rehearsal.notes)
+            elif plan.full.is_guessed:
+                self.notes.append(
+                    f"Warning: the manifest of {self._repository}/{plan.full_path} is lost"
+                )
             return
 
     def _plan_end(self, timeline: int, *, waits: bool) -> RestorePlan:

@@ -199,7 +199,7 @@ def test_new_credentials_are_read_after_a_refusal(at_first, server, tmp_path, mo
     ("answer", "advice"),
     [
         ((403, "RequestTimeTooSkewed"), "set the clock"),
-        ((507, "XMinioStorageFull"), "is full .* lower --backup-keep"),
+        ((507, "XMinioStorageFull"), "is full .*--backup-keep"),
         ((403, "QuotaExceeded"), "is full"),
         ((400, "XMinioAdminBucketQuotaExceeded"), "is full"),
     ],

@@ -52,7 +52,7 @@ def supervising(tmp_path, monkeypatch):
         finally:
             await supervisor._writer.communicate()
 
-    supervise.window = window
+    supervise.window, supervise.machine, supervise.config = window, machine, config
     return supervise
 
 
@@ -177,3 +177,38 @@ def test_a_stop_says_what_the_backup_lacks(supervising, monkeypatch, code, said)
     warnings = [line for line in lines if line.startswith("Warning")]
     assert [said in line for line in warnings] == [True] * bool(said)
     assert any(line.startswith("Waiting") for line in lines) == ("sleep" in code)
+
+
+@pytest.mark.parametrize("hosts", [("a", "a"), ("a", "b")], ids=["one machine", "several hosts"])
+def test_blocks_that_other_hosts_acknowledge_during_a_stop_are_named(
+    supervising, monkeypatch, hosts
+):
+    lines = []
+    monkeypatch.setattr(backup_supervisor, "say_while_stopping", lines.append)
+    supervising.config.masters.extend(SimpleNamespace(host=host) for host in hosts)
+
+    async def lead():
+        async with supervising("report(10, full_block=0); sys.stdin.read()"):
+            await until(lambda: supervising.window.needed_from)
+            asyncio.get_running_loop().call_soon(asyncio.current_task().cancel)
+            try:
+                await asyncio.Event().wait()
+            finally:
+                later = SimpleNamespace(number=12)
+                asyncio.get_running_loop().call_soon(setattr, supervising.machine, "head", later)
+
+    with suppress(asyncio.CancelledError):
+        asyncio.run(lead())
+    warnings = [line for line in lines if line.startswith("Warning")]
+    assert ["lacks the blocks 11 to 12" in line for line in warnings] == [True] * (
+        len(set(hosts)) - 1
+    )
+
+
+def test_a_deposed_master_keeps_what_the_backup_lacks(supervising):
+    async def scene():
+        async with supervising("report(7, full_block=0); sys.stdin.read()") as supervisor:
+            await until(lambda: supervising.window.needed_from)
+        return supervisor.left_undone
+
+    assert asyncio.run(scene()) == "the continuous backup lacks the blocks 8 to 10"

@@ -105,6 +105,25 @@ def test_failed_full_backups_leave_no_copies():
     assert status.fault == "its full backup: the place is full"
 
 
+@pytest.mark.parametrize("oldest", [0, 4], ids=["kept", "pruned"])
+def test_whole_backups_get_their_lost_manifests_back_and_only_broken_ones_go(oldest):
+    chain = empty_chain()
+    files, writer = backed_up(chain, 3)
+    add_full(files, 1, chain, made_s=1)
+    chain.grow(2)
+    store_all(writer)
+    before, broken = files.of_timeline(1, "full"), upload_full(files, 1, chain, 2)
+    files.contents[f"timelines/1/full/{broken.file_name}"] = b"cut short"
+    for path in before:
+        if path.endswith(".json"):
+            del files.contents[path]
+    chain.oldest, running = oldest, Running(files, chain)
+    assert running.settle().full_block == 3
+    assert (running.maker.started, files.of_timeline(1, "full").keys()) == (0, before.keys())
+    assert oldest or files.of_timeline(1, "full") == before
+    assert [restore(files, chain, block=block).head.number for block in (1, 5)] == [1, 5]
+
+
 @pytest.mark.parametrize("cause", ["another master leads", "the listing is late"])
 def test_a_file_that_may_be_a_good_backup_is_not_taken_for_a_failed_one(cause):
     chain = empty_chain()
@@ -112,6 +131,9 @@ def test_a_file_that_may_be_a_good_backup_is_not_taken_for_a_failed_one(cause):
     running = Running(files, chain)
     running.settle()
     manifest, listing = upload_full(files, 1, chain, 10**6), files.list
+    files.contents[f"timelines/1/full/{manifest.file_name}"] = bytes(
+        32
+    )  # not all of it has arrived
     if cause == "another master leads":
         chain.kept = refuse
     else:

@@ -61,7 +61,7 @@ def test_an_idle_chain_has_each_of_its_equal_full_backups_verified():
     chain = empty_chain()
     files, _ = backed_up(chain)
     add_full(files, 1, chain, made_s=1)
-    files.contents[next(path for path in files.contents if path.endswith(".qpbackup"))] = b"x"
+    files.contents[next(path for path in files.contents if path.endswith(".qpbackup"))] = bytes(32)
     assert "/000000000000-0-" in str(*verify(files, chain).failures)
 
 

@@ -1,5 +1,6 @@
 """A repository in memory, a cluster that is a list of blocks, and a restore without a disk."""
 
+import hashlib
 import itertools
 
 from quarkparsec.chain.signed import BlockSignature, SignedBlock, is_succession
@@ -48,6 +49,11 @@ class MemoryFiles:
         if len(self.contents.get(path, b"")) > bytes_max:
             raise Corrupt(f"{path} is too large")
         return self.contents.get(path)
+
+    def download(self, path, start=0):
+        if (contents := self.read(path, 2**62)) is None:
+            raise Corrupt(f"{path} is missing")
+        yield contents[start:]
 
     def write(self, path, contents):
         self.before()
@@ -224,14 +230,19 @@ def upload_full(files, timeline, chain, made_s, recipients=(), size_bytes=1):
     """Store the file of `add_full`, and return its manifest, which isn't stored."""
     root = chain.block(chain.head)
     block, time_s = BlockId.of(root), root.header.timestamp
-    manifest = Manifest(block, time_s, made_s, size_bytes, root.hash.hex(), tuple(recipients))
+    contents = root.hash.ljust(size_bytes, b"?")
+    checksum = hashlib.sha256(contents).hexdigest()
+    manifest = Manifest(block, time_s, made_s, len(contents), checksum, tuple(recipients))
+    _RECIPIENTS[manifest.file_name] = recipients
     _HISTORIES[manifest.stem] = chain.blocks[1 : chain.head + 1]
-    files.write(f"{layout.full_folder(timeline)}/{manifest.file_name}", b"?" * size_bytes)
+    files.write(f"{layout.full_folder(timeline)}/{manifest.file_name}", contents)
     return manifest
 
 
 _HISTORIES = {}
 """The blocks up to each full backup's."""
+_RECIPIENTS = {}
+"""The keys that read each full backup."""
 
 
 class SteppedMaker:
@@ -324,9 +335,13 @@ def restore(files, chain, *, unsigned=False, before_certified=False, keys=None, 
 
 def run_plan(plan, genesis, allowed, keys):
     files, full = plan.repository.files, plan.full
-    if full.recipients and not set(full.recipients) & set(keys.texts):
+    if (recipients := _RECIPIENTS[full.file_name]) and not set(recipients) & set(keys.texts):
         raise NoKey("no key decrypts the full backup")
-    if files.read(plan.full_path, full.size_bytes) != b"?" * full.size_bytes:
+    if (
+        not hashlib.sha256(files.read(plan.full_path, 2**62) or b"")
+        .hexdigest()
+        .startswith(full.sha256)
+    ):
         raise Corrupt(f"{plan.full_path} is damaged")
     databases = new_import(genesis)
     for given in _HISTORIES[full.stem]:
