@@ -19,6 +19,10 @@ def report_one_more(housekeeper):
     return status, needed_from + 1
 
 
+def only_expire(housekeeper, opened):
+    housekeeping.expire(housekeeper._repository, opened.number, housekeeper._keep)
+
+
 def do_nothing(*_):
     pass
 
@@ -43,9 +47,9 @@ PLANTED = {
         "a stored block can't be restored",
     ),
     "failed copies stay": (
-        housekeeping,
-        "unverified_files",
-        lambda *_: [],
+        Housekeeper,
+        "_delete",
+        only_expire,
         "a failed copy is left",
     ),
     "nothing expires": (housekeeping, "expire", do_nothing, "old backups don't expire"),

@@ -172,7 +172,8 @@ class Housekeeper:
         """
         failures = self._writer.failure, self._full_failure
         is_full = any(isinstance(failure, PlaceFull) for failure in failures)
-        if is_full and self._keep == self._schedule.keep > 1 and self._is_due(opened, now_s):
+        has_spare = self._keep > 1 and self._keep == self._schedule.keep
+        if is_full and has_spare and self._knows_last_full and self._is_due(opened, now_s):
             self._keep, self._is_expiry_due, self._inspection_due_s = self._keep - 1, True, 0.0
 
     def _is_due(self, opened: OpenTimeline, now_s: int) -> bool:
@@ -213,11 +214,14 @@ class Housekeeper:
     def _delete(self, opened: OpenTimeline) -> None:
         """Delete what failed full backups have left, and what has expired."""
         repository, timeline = self._repository, opened.number
-        if self._making_from is None and (names := unverified_files(repository, timeline)):
+        names = set(unverified_files(repository, timeline))
+        if self._is_expiry_due:  # expiry would delete a backup whose manifest is damaged
+            names.update(full.file_name for full in repository.guessed_full_backups(timeline))
+        if self._making_from is None and names:
             # Only a leading master answers. So no later leader's upload is among these files.
             kept = self._writer.chain.kept()
             folder, candidates = layout.full_folder(timeline), self._may_be_whole(names, kept)
-            repository.files.delete(folder, [name for name in names if name not in candidates])
+            repository.files.delete(folder, sorted(names - candidates.keys()))
             for name, full in candidates.items():
                 if not self._adopt(timeline, full, kept):
                     repository.files.delete(folder, [name])
@@ -226,12 +230,12 @@ class Housekeeper:
             expire(repository, timeline, self._keep)
             self._is_expiry_due = False
 
-    def _may_be_whole(self, names: list[str], kept: KeptBlocks) -> dict[str, Manifest]:
+    def _may_be_whole(self, names: set[str], kept: KeptBlocks) -> dict[str, Manifest]:
         """Return those of the files `names` that may be good full backups, with what their names tell.
 
         This writer's own failed uploads aren't among them, because reading them back may be what has failed.
         """
-        guessed = {name: Manifest.from_name(name, 0) for name in names}
+        guessed = {name: Manifest.from_name(name, 0) for name in sorted(names)}
         return {
             name: full
             for name, full in guessed.items()

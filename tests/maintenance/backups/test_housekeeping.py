@@ -92,6 +92,18 @@ def test_no_backup_expires_early_unless_the_place_is_full_and_the_next_is_due(fa
     assert full_blocks(files) == [0, 2]
 
 
+def test_a_new_backup_that_fills_the_place_lets_no_further_one_expire():
+    chain = empty_chain()
+    files, _ = backed_up(chain, 2)
+    running = Running(files, chain, every_s=100, keep=2)
+    running.round(100)
+    running.round()
+    running.writer.failure = PlaceFull("the place is full")
+    for _ in range(2):
+        running.housekeeper.step(106, 106)
+    assert full_blocks(files) == [0, 2]
+
+
 def test_failed_full_backups_leave_no_copies():
     chain, files = empty_chain(), MemoryFiles()
     running, write = Running(files, chain), files.write
@@ -106,7 +118,8 @@ def test_failed_full_backups_leave_no_copies():
 
 
 @pytest.mark.parametrize("oldest", [0, 4], ids=["kept", "pruned"])
-def test_whole_backups_get_their_lost_manifests_back_and_only_broken_ones_go(oldest):
+@pytest.mark.parametrize("is_deleted", [True, False], ids=["deleted", "damaged"])
+def test_whole_backups_get_their_lost_manifests_back_and_only_broken_ones_go(oldest, is_deleted):
     chain = empty_chain()
     files, writer = backed_up(chain, 3)
     add_full(files, 1, chain, made_s=1)
@@ -116,7 +129,9 @@ def test_whole_backups_get_their_lost_manifests_back_and_only_broken_ones_go(old
     files.contents[f"timelines/1/full/{broken.file_name}"] = b"cut short"
     for path in before:
         if path.endswith(".json"):
-            del files.contents[path]
+            files.contents[path] = b"{"
+            if is_deleted:
+                del files.contents[path]
     chain.oldest, running = oldest, Running(files, chain)
     assert running.settle().full_block == 3
     assert (running.maker.started, files.of_timeline(1, "full").keys()) == (0, before.keys())
