@@ -132,9 +132,8 @@ class Bucket:
             wanted = {"Range": f"bytes={start}-"} if start else {}
             answer = self._client.get_object(**self._object(path), **wanted)
             with closing(answer["Body"]) as body:
-                unwanted = (
-                    0 if "ContentRange" in answer else start
-                )  # a server may ignore the range
+                # A server may ignore the range.
+                unwanted = 0 if "ContentRange" in answer else start
                 for piece in body.iter_chunks(COPIED_ROWS_BYTES):
                     yield piece[unwanted:]
                     unwanted = max(0, unwanted - len(piece))

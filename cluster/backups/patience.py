@@ -31,13 +31,13 @@ class PatientPlace:
     """Implements `Place` on another one. It repeats reads, and passes writes on."""
 
     def __init__(
-        self, place: Place, say: Callable[[str], None], outage_s: float | None = None
+        self, place: Place, say: Callable[[str], None], outage_s: float = OUTAGE_S
     ) -> None:
-        """`say` tells the operator of each new trouble. `outage_s` replaces OUTAGE_S."""
+        """`say` tells the operator of each new trouble. One may last for `outage_s`."""
         self.place: Final = place
         self.can_be_unmounted: Final = place.can_be_unmounted
         self._say: Final = say
-        self._outage_s: Final = OUTAGE_S if outage_s is None else outage_s
+        self._outage_s: Final = outage_s
         self._has_answered = False
         self._failing_since_s: float | None = None
         self._said = ""

@@ -27,15 +27,10 @@ from tests.maintenance.backups.worlds import (
     restore,
     verify,
 )
-from tests.serializability.violation import Violation
+from tests.serializability.violation import Violation, require
 
 STEPS = 30
 ALL_KEYS = Keys("alice", "bob", "carol")
-
-
-def require(holds, complaint):
-    if not holds:
-        raise Violation(complaint)
 
 
 class TroubledFiles(MemoryFiles):

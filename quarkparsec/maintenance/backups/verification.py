@@ -192,7 +192,7 @@ class Verification:
                     f"Warning: the blocks from {full.block.number} to {last} aren't verified: {error}"
                 )
             except (Corrupt, Rejected) as damage:
-                if full.stem in (name.stem for name in repository.manifest_names(timeline)):
+                if self._is_listed(timeline, full):
                     self.failures.append(damage)
 
     def _verify_span(self, target: RestoreTarget, later: list[Manifest]) -> None:
@@ -217,5 +217,8 @@ class Verification:
     def _has_expired(self, plan: RestorePlan) -> bool:
         """Return whether the full backup of `plan` has gone since. Retention deletes that before any of its
         blocks."""
-        names = self._repository.manifest_names(plan.full_timeline)
-        return not plan.full.is_guessed and plan.full.stem not in (name.stem for name in names)
+        return not (plan.full.is_guessed or self._is_listed(plan.full_timeline, plan.full))
+
+    def _is_listed(self, timeline: int, full: Manifest) -> bool:
+        """Return whether `timeline` still has the manifest of `full`."""
+        return full.stem in (name.stem for name in self._repository.manifest_names(timeline))

@@ -62,6 +62,23 @@ async def until(holds):
             await asyncio.sleep(0.01)
 
 
+def stop_after_first_report(supervising, code):
+    """Run a supervisor whose writer is `code`, and cancel it as a stop does."""
+
+    async def lead():
+        async with supervising(code):
+            await asyncio.Event().wait()
+
+    async def scene():
+        leading = asyncio.create_task(lead())
+        await until(lambda: supervising.window.needed_from)
+        leading.cancel()
+        with suppress(asyncio.CancelledError):
+            await leading
+
+    asyncio.run(scene())
+
+
 def test_a_failure_keeps_the_last_block_and_names_no_path(supervising):
     async def scene():
         code = "report(7); report(0, fault='/mnt/private/head.json: full'); sys.stdin.read()"
@@ -109,18 +126,7 @@ def test_a_silent_writer_is_said_to_hang_and_then_killed(supervising, monkeypatc
 def test_a_master_that_is_stopped_lets_the_writer_store_the_last_blocks(supervising, monkeypatch):
     monkeypatch.setattr(backup_supervisor, "FINISH_MS", 1_000 * PATIENCE_S)
 
-    async def lead():
-        async with supervising("report(7); sys.stdin.read(); report(10)"):
-            await asyncio.Event().wait()
-
-    async def scene():
-        leading = asyncio.create_task(lead())
-        await until(lambda: supervising.window.needed_from)
-        leading.cancel()
-        with suppress(asyncio.CancelledError):
-            await leading
-
-    asyncio.run(scene())
+    stop_after_first_report(supervising, "report(7); sys.stdin.read(); report(10)")
     assert supervising.window.needed_from == 11
 
 
@@ -162,18 +168,7 @@ def test_a_stop_says_what_the_backup_lacks(supervising, monkeypatch, code, said)
     )
     monkeypatch.setattr(backup_supervisor, "NOTICE_MS", 1_000 * PATIENCE_S)
 
-    async def lead():
-        async with supervising(f"report(7, full_block=0); {code}"):
-            await asyncio.Event().wait()
-
-    async def scene():
-        leading = asyncio.create_task(lead())
-        await until(lambda: supervising.window.needed_from)
-        leading.cancel()
-        with suppress(asyncio.CancelledError):
-            await leading
-
-    asyncio.run(scene())
+    stop_after_first_report(supervising, f"report(7, full_block=0); {code}")
     warnings = [line for line in lines if line.startswith("Warning")]
     assert [said in line for line in warnings] == [True] * bool(said)
     assert any(line.startswith("Waiting") for line in lines) == ("sleep" in code)
