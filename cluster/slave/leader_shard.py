@@ -112,6 +112,8 @@ class LeaderShard(OpenShard):
         self.term: Final = group.term
         self.has_joined = False
         """Whether the shard has applied every block that an earlier leader has committed."""
+        self._overdue_epoch = 0
+        """The last block for which `try_to_reach` has waited in vain."""
         is_alone = len(group.replicas) == 1
         self.leader: Final = None if is_alone else lead(self.machine, store, group)
         """Copies the machine's writes; None if this is the only replica."""
@@ -181,6 +183,18 @@ class LeaderShard(OpenShard):
         self._siblings.note_activity(self.shard_id)
         self.driver.run(step)
         return refusals
+
+    async def try_to_reach(self, epoch: int) -> None:
+        """Wait until the committed block `epoch` is applied, so that admission sees its balances and nonces.
+
+        After a timeout, admission goes on without that block, and doesn't wait for it again. A gateway runs only a
+        few admissions at once, so a shard that is cut off from the master would otherwise delay all other shards.
+        """
+        if epoch > max(self.epoch, self._overdue_epoch):
+            try:
+                await self.reached(epoch)
+            except Unavailable:
+                self._overdue_epoch = max(self._overdue_epoch, epoch)
 
     async def caught_up(self) -> None:
         """Wait until every acknowledged transaction is visible here. Raises Unavailable.

@@ -405,9 +405,7 @@ class Slave:
         submissions, by_shard = message.submissions, defaultdict[ShardId, list[int]](list)
         for position, submission in enumerate(submissions):
             by_shard[submission.shard_id].append(position)
-        shards = [
-            await self._shard_for_admission(shard_id, message.shard_count) for shard_id in by_shard
-        ]
+        shards = [await self._shard_for_admission(shard_id, message) for shard_id in by_shard]
         pools = self.registry.pools
         hindrance = await self._complete_pools(filter(None, shards))
         await pools.record(submissions)
@@ -448,12 +446,13 @@ class Slave:
         return None
 
     async def _shard_for_admission(
-        self, shard_id: ShardId, shard_count: int
+        self, shard_id: ShardId, message: queries.Admit
     ) -> LeaderShard | None:
-        """Return the shard if this slave still leads it and there are still `shard_count` shards, or else None."""
+        """Return the shard once it has the state that `message` expects; None if it has been moved or split since."""
         with contextlib.suppress(Elsewhere):
             shard = await self.registry.led_shard(shard_id)
-            await shard.split_into(shard_count)
+            await shard.split_into(message.shard_count)
+            await shard.try_to_reach(message.last_blocks.get(shard_id, 0))
             return shard
         return None
 

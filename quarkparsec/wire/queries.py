@@ -116,6 +116,8 @@ class Admit(BusMessage, frozen=True):
     submissions: list[Submission]
     pointers: bytes = b""
     """Pointers for the slave to keep, as in `KeepPointers`."""
+    last_blocks: dict[ShardId, Epoch] = msgspec.field(default_factory=dict)
+    """The number of the last committed block of these submissions' shards. A client may have its receipts already."""
 
 
 class TransactionAck(msgspec.Struct, frozen=True):

@@ -1,4 +1,4 @@
-"""Admission control at a gateway: backpressure on batches of transactions, and the cap on fees.
+"""Admission control at a gateway: backpressure on batches of transactions, the cap on fees, and refused retries.
 
 A gateway can admit calls of contracts faster than the shards execute them. Then each block would be larger than the
 last, and a wallet's transaction would wait for two very long ones. So when the next block is late, batches wait for
@@ -22,7 +22,7 @@ from quarkparsec.limits import (
     BACKPRESSURE_PAUSE_MS,
 )
 from quarkparsec.operator_limits import Limits
-from quarkparsec.types import Epoch
+from quarkparsec.types import Epoch, Stage
 
 _WEI_PER_ETHER: Final = 10**18
 
@@ -68,3 +68,13 @@ def check_fee(transaction: Transaction, limits: Limits) -> None:
             f"tx fee ({fee / _WEI_PER_ETHER:.2f} ether) exceeds the configured cap "
             f"({limits.fee_ether:.2f} ether); {limits.cite('rpc.txfeecap')}"
         )
+
+
+def may_be_from_request(stage: Stage, epoch: Epoch, head_at_request: Epoch) -> bool:
+    """Return whether a transaction that is at `stage` in `epoch` may have entered a txpool through a request that
+    arrived at block `head_at_request`.
+
+    A retry after a lost answer is refused as "already known" or "nonce too low" if the first attempt got through, and
+    the client must then get the hash. But a transaction of an older block is a replay, and keeps its refusal.
+    """
+    return stage is not Stage.REFUSED and (stage < Stage.SEALED or epoch > head_at_request)

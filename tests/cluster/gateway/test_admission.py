@@ -13,8 +13,13 @@ import pytest
 from cluster.gateway import admission as admission_module
 from cluster.gateway.admission import Admission
 from cluster.gateway.router import Router
+from cluster.gateway.transaction_search import TransactionSearch
+from cluster.runtime.driver import Driver
+from cluster.slave import open_shard
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.primitives.effects import Persisted
+from quarkparsec.shard.states import Committing
 from quarkparsec.types import Stage, home_key, shard_of
 from quarkparsec.wire.network import NetworkStatus
 from quarkparsec.wire.queries import Admit, Admitted
@@ -202,23 +207,43 @@ def test_a_request_is_answered_while_another_of_its_batch_waits_for_a_slave(
     run_steadily(asyncio.wait_for(scene(), PATIENCE_S))
 
 
+async def until_committed(router, raw):
+    async with asyncio.timeout(PATIENCE_S):
+        while True:
+            found = await TransactionSearch(router).find_status(keccak(raw))
+            if (
+                found
+                and found.stage is Stage.COMMITTED
+                and found.epoch <= router.root.head().number
+            ):
+                return
+            await asyncio.sleep(0.01)
+
+
+def lose_next_answer(router, monkeypatch, meanwhile=None):
+    """A slave handles the next Admit, but seems to crash before it answers. Its successor is there at once."""
+    request, lost = router.slaves.request, []
+
+    async def lose_an_answer(name, message, kind):
+        answer = await request(name, message, kind)
+        if isinstance(message, Admit) and not lost:
+            lost.append(answer)
+            if meanwhile:
+                await meanwhile()
+            raise Unavailable("the leader has crashed")
+        return answer
+
+    monkeypatch.setattr(router.slaves, "request", lose_an_answer)
+    monkeypatch.setattr(router.slaves, "is_replicated", lambda _: True)
+    monkeypatch.setattr(router, "is_rearranged", AsyncMock(return_value=True))
+
+
 def test_a_transaction_whose_first_answer_was_lost_is_not_reported_as_known(tmp_path, monkeypatch):
     gapped = transfer(ALICE, BOB, 5)
 
     async def scene():
         async with running(make_identity(tmp_path)) as (router, admission):
-            request, lost = router.slaves.request, []
-
-            async def lose_an_answer(name, message, kind):
-                answer = await request(name, message, kind)
-                if isinstance(message, Admit) and not lost:
-                    lost.append(answer)
-                    raise Unavailable("the leader has crashed")
-                return answer
-
-            monkeypatch.setattr(router.slaves, "request", lose_an_answer)
-            monkeypatch.setattr(router.slaves, "is_replicated", lambda _: True)
-            monkeypatch.setattr(router, "is_rearranged", AsyncMock(return_value=True))
+            lose_next_answer(router, monkeypatch)
             return await admission.submit([gapped, typed(gas=1)]) + await admission.submit(
                 [gapped]
             )
@@ -227,6 +252,106 @@ def test_a_transaction_whose_first_answer_was_lost_is_not_reported_as_known(tmp_
     assert accepted.transaction_hash == keccak(gapped)
     assert "intrinsic gas too low" in str(invalid)
     assert str(repeated) == "already known"
+
+
+def test_a_retry_accepts_what_was_committed_since_the_request_and_nothing_older(
+    tmp_path, monkeypatch
+):
+    old, new = transfer(ALICE, BOB), transfer(ALICE, BOB, 1)
+
+    async def scene():
+        async with running(make_identity(tmp_path, heartbeat_ms=0, confirmations=0)) as (
+            router,
+            admission,
+        ):
+            await admit(admission, old)
+            await until_committed(router, old)
+            lose_next_answer(router, monkeypatch, lambda: until_committed(router, new))
+            return await admission.submit([old, new])
+
+    replayed, accepted = run_steadily(scene())
+    assert str(replayed) == "nonce too low: next nonce 2, tx nonce 0"
+    assert accepted.transaction_hash == keccak(new)
+
+
+def test_a_retry_stays_in_doubt_if_the_gateway_may_have_lacked_the_transactions_block(
+    tmp_path, monkeypatch
+):
+    mined, gapped = transfer(ALICE, BOB), transfer(ALICE, BOB, 5)
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as (router, admission):
+            await admit(
+                admission, transfer(CAROL, BOB)
+            )  # the first request waits for a known head
+            lose_next_answer(router, monkeypatch, lambda: until_committed(router, mined))
+            monkeypatch.setattr(type(router.root), "knows_head", False)
+            return await admission.submit([mined, gapped])
+
+    doubtful, accepted = run_steadily(scene())
+    assert (type(doubtful), str(doubtful)) == (Unavailable, "the leader has crashed")
+    assert accepted.transaction_hash == keccak(gapped)
+
+
+NEWCOMER = next(
+    key
+    for key in (bytes([number]) * 32 for number in range(1, 99))
+    if shard_of(home_key(recipient_of(key)), 4) == 1
+)
+"""An account without money, on another shard and another slave than Alice."""
+
+
+async def fund_newcomer_with_a_slow_disk(router, admission, monkeypatch):
+    """Return once the payment is committed, but the newcomer's shard is still writing it. The result ends that."""
+    take, held = Driver.step, []
+
+    def step(driver, event):
+        machine = driver._machine
+        is_writing = isinstance(machine.state, Committing) and machine.state.built is not None
+        if isinstance(event, Persisted) and is_writing and machine.shard_id == 1:
+            held.append((driver, event))
+        else:
+            take(driver, event)
+
+    def finish_writing():
+        monkeypatch.setattr(Driver, "step", take)
+        take(*held[0])
+
+    monkeypatch.setattr(Driver, "step", step)
+    await admit(admission, typed(key=ALICE, to=bytes(recipient_of(NEWCOMER)), value=10**18))
+    await until(lambda: held and router.root.head().summaries[1].shard_header().number > 0)
+    return finish_writing
+
+
+def test_money_can_be_spent_as_soon_as_its_block_is_committed(tmp_path, monkeypatch):
+    spending = transfer(NEWCOMER, BOB)
+
+    async def scene():
+        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (router, admission):
+            finish_writing = await fund_newcomer_with_a_slow_disk(router, admission, monkeypatch)
+            sent = asyncio.create_task(admit(admission, spending))
+            await admit(admission, transfer(CAROL, BOB))  # other shards don't wait
+            await asyncio.wait([sent], timeout=0.1)
+            finish_writing()
+            return await sent
+
+    monkeypatch.setattr(open_shard, "CATCH_UP_TIMEOUT_MS", 1_000 * PATIENCE_S)
+    assert run_steadily(scene()).transaction_hash == keccak(spending)
+
+
+def test_a_shard_that_stays_behind_delays_admission_only_once(tmp_path, monkeypatch):
+    async def scene():
+        async with running(make_identity(tmp_path, heartbeat_ms=0)) as (router, admission):
+            finish_writing = await fund_newcomer_with_a_slow_disk(router, admission, monkeypatch)
+            verdicts = []
+            for timeout_ms in (10, 10**9):
+                monkeypatch.setattr(open_shard, "CATCH_UP_TIMEOUT_MS", timeout_ms)
+                verdicts += await admission.submit([transfer(NEWCOMER, BOB)])
+            finish_writing()
+            return verdicts
+
+    verdicts = run_steadily(asyncio.wait_for(scene(), PATIENCE_S))
+    assert [str(verdict)[:18] for verdict in verdicts] == 2 * ["insufficient funds"]
 
 
 def test_a_transaction_is_sent_again_to_a_slave_that_had_not_heard_of_its_shard(
