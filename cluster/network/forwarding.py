@@ -16,11 +16,12 @@ import msgspec
 from cluster.limits import START_WAIT_MS
 from cluster.network.fetching import Quantity
 from cluster.network.source_client import Reply, SourceClient, printable
-from quarkparsec.chain.block import BodyEntry
+from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.jsonrpc.gateway.admission import may_be_from_request
 from quarkparsec.jsonrpc.limits import RPC_BATCH_RESPONSE_BYTES_MAX
 from quarkparsec.jsonrpc.node import Acknowledged, NewArrivals, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import RpcError
@@ -36,6 +37,9 @@ FORWARDED_MAX: Final = 500
 
 SOURCE_WAIT_MS: Final = 2_000
 """How long a transaction waits for a route to the producer. During a handover, it waits up to START_WAIT_MS."""
+
+_REPEATED: Final = ("already known", "nonce too low")
+"""How a node refuses a transaction that it has accepted before."""
 
 _POLL_S: Final = 0.02
 _STAGES: Final = {stage.name.lower(): stage for stage in Stage}
@@ -80,6 +84,9 @@ class ChainView(Protocol):
     def first_kept(self) -> Epoch:
         """The oldest block that isn't pruned; 0 if none is pruned."""
 
+    def head(self) -> RootBlock:
+        """Return the latest block."""
+
 
 class Forwarder:
     """The sources of one gateway. It implements `jsonrpc.node.Upstream`."""
@@ -113,11 +120,8 @@ class Forwarder:
         await self._until_route()
         outcomes: list[Acknowledged | QuarkparsecError] = []
         while len(outcomes) < len(raws):
-            some = _next_batch(raws[len(outcomes) :])
-            calls = [("qp_sendRawTransaction", [data(raw)]) for raw in some]
             try:
-                replies = await self._ask_nearest(lambda client: client.batch(calls))  # noqa: B023 - it is used at once
-                outcomes += map(_outcome, some, replies)
+                outcomes += await self._submit_batch(_next_batch(raws[len(outcomes) :]))
             except QuarkparsecError as error:
                 outcomes += [error] * (len(raws) - len(outcomes))
         return outcomes
@@ -185,6 +189,28 @@ class Forwarder:
             return NewArrivals([(entry.raw, entry.sender) for entry in entries], found.place)
 
         return await self._ask_or_none(ask) or NewArrivals([], after)
+
+    async def _submit_batch(self, raws: Sequence[bytes]) -> list[Acknowledged | QuarkparsecError]:
+        """Forward `raws` in one request. A source that has failed may have passed them on all the same, so the next
+        source's refusals are then checked."""
+        calls = [("qp_sendRawTransaction", [data(raw)]) for raw in raws]
+        heads: list[RootBlock] = []
+
+        async def attempt(client: SourceClient) -> list[Reply]:
+            heads.append(self._root.head())
+            return await client.batch(calls)
+
+        outcomes = list(map(_outcome, raws, await self._ask_nearest(attempt)))
+        for position, outcome in enumerate(outcomes if len(heads) > 1 else ()):
+            if isinstance(outcome, RpcError) and str(outcome).startswith(_REPEATED):
+                transaction_hash = keccak(raws[position])
+                found = await self.status(transaction_hash)
+                if found and may_be_from_request(found.stage, found.epoch, heads[0].number):
+                    began_s = self._root.head().header.timestamp
+                    outcomes[position] = Acknowledged(
+                        transaction_hash, found.epoch, began_s, found.shard_id, Stage.ADMITTED
+                    )
+        return outcomes
 
     def _entry(self, raw: bytes) -> BodyEntry:
         return BodyEntry(raw, decode_transaction(raw, cluster=self._chain_id).sender, ShardKey(0))
