@@ -100,6 +100,13 @@ class HealthMonitor:
         """The status as of the last `tick`."""
         return self._tracker.latest
 
+    def shows_as_away(self, name: str) -> bool:
+        """Return whether the latest status has the process `name` as disconnected."""
+        return any(
+            process.name == name and process.away_since_s is not None
+            for process in self.latest.processes
+        )
+
     def record_report(
         self, connection: Connection, message: Message, head: Epoch, time_ms: int = 0
     ) -> None:

@@ -257,6 +257,7 @@ class Master:
         if peer.role is Role.MASTER and isinstance(message, StandbyReport):
             time_ms = self.machine.clock.trusted_ms(now_ms())
             self._health.record_report(connection, message, self.machine.head.number, time_ms)
+            self._publish_return(peer.name)
             return
         if isinstance(message, Upkeep):
             self._health.record_maintenance_report(peer.name, message)
@@ -310,6 +311,7 @@ class Master:
                 return report_load(minute, now_ms(), self._topology, rules, away, spreads=spreads)
             case Follow():
                 self._health.record_report(connection, message, self.machine.head.number)
+                self._publish_return(connection.peer.name)
                 self._subscribe_gateway(connection)
                 return Nothing()
         return read_root(self._store, self._chain, self._directory, message)
@@ -393,6 +395,7 @@ class Master:
         eligibility.record_report(now_ms(), name, report.condition, is_lossy=me in lossy)
         self._health.record_report(connection, report, self.machine.head.number)
         self._health.record_links(name, eligibility.unreachable(name), tuple(sorted(lossy)))
+        self._publish_return(name)
         self._autopilot.record_report(name, report)
         if report.address is not None:
             self._addresses.handle_report(name, *report.address, report.zone)
@@ -431,6 +434,11 @@ class Master:
     def _publish_health(self) -> None:
         if self._health.tick(self._topology, self._autopilot.view):
             self._notify_gateways(self._health.latest)
+
+    def _publish_return(self, name: str) -> None:
+        """Publish at once that the process `name` is back, or `status` would call it unreachable."""
+        if self._health.shows_as_away(name):
+            self._publish_health()
 
     def _set_disk_error(self, reason: str) -> None:
         """Stop or resume accepting new work. `reason` is what is wrong with the disk, or "" if nothing is."""

@@ -47,6 +47,21 @@ def test_a_gateway_hears_who_is_there_and_what_the_replicas_do(tmp_path: Path) -
     run_steadily(scene())
 
 
+def test_a_process_that_connects_is_shown_before_the_next_tick(tmp_path, monkeypatch):
+    monkeypatch.setattr("cluster.master.leading.CLOCK_READ_MS", 10**9)
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as cluster:
+
+            def connected():
+                processes = cluster.router.root.cluster_health.processes
+                return {one.name for one in processes if one.away_since_s is None}
+
+            await until(lambda: connected() == {"master-0", "slave-0", "slave-1"})
+
+    run_steadily(scene())
+
+
 @pytest.mark.parametrize(
     ("role", "report"),
     [(Role.GATEWAY, SlaveReport([], Condition())), (Role.SLAVE, StandbyReport(1))],
