@@ -194,10 +194,10 @@ class Forwarder:
         """Forward `raws` in one request. A source that has failed may have passed them on all the same, so the next
         source's refusals are then checked."""
         calls = [("qp_sendRawTransaction", [data(raw)]) for raw in raws]
-        heads: list[RootBlock] = []
+        heads: list[Epoch] = []
 
         async def attempt(client: SourceClient) -> list[Reply]:
-            heads.append(self._root.head())
+            heads.append(self._latest_known())
             return await client.batch(calls)
 
         outcomes = list(map(_outcome, raws, await self._ask_nearest(attempt)))
@@ -205,12 +205,17 @@ class Forwarder:
             if isinstance(outcome, RpcError) and str(outcome).startswith(_REPEATED):
                 transaction_hash = keccak(raws[position])
                 found = await self.status(transaction_hash)
-                if found and may_be_from_request(found.stage, found.epoch, heads[0].number):
+                if found and may_be_from_request(found.stage, found.epoch, heads[0]):
                     began_s = self._root.head().header.timestamp
                     outcomes[position] = Acknowledged(
                         transaction_hash, found.epoch, began_s, found.shard_id, Stage.ADMITTED
                     )
         return outcomes
+
+    def _latest_known(self) -> Epoch:
+        """Return the highest block that this follower has, or that a source has reported."""
+        reported = (source.head for source in self._root.network.sources)
+        return Epoch(max([self._root.head().number, *reported]))
 
     def _entry(self, raw: bytes) -> BodyEntry:
         return BodyEntry(raw, decode_transaction(raw, cluster=self._chain_id).sender, ShardKey(0))

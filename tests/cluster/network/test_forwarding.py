@@ -52,6 +52,7 @@ HEAD = 7
 USED = "nonce too low: next nonce 1, tx nonce 0"
 
 
+@pytest.mark.parametrize("lag", [0, 3])
 @pytest.mark.parametrize(
     ("is_retry", "refusal", "stage", "epoch", "is_accepted"),
     [
@@ -64,7 +65,7 @@ USED = "nonce too low: next nonce 1, tx nonce 0"
     ],
 )
 def test_after_a_source_has_failed_the_client_gets_the_hash_of_what_got_through(
-    is_retry, refusal, stage, epoch, is_accepted
+    lag, is_retry, refusal, stage, epoch, is_accepted
 ):
     status = stage and {"stage": stage, "shardId": "0x0", "epoch": hex(epoch)}
     status = status and status | dict.fromkeys(("pool", "reason", "fingerprint"))
@@ -75,7 +76,7 @@ def test_after_a_source_has_failed_the_client_gets_the_hash_of_what_got_through(
 
     async def scene(urls):
         sources = [SourceStatus(url, HEAD, hops, "", True) for hops, url in enumerate(urls)]
-        head = SimpleNamespace(number=HEAD, header=SimpleNamespace(timestamp=0))
+        head = SimpleNamespace(number=HEAD - lag, header=SimpleNamespace(timestamp=0))
         network = NetworkStatus(follows=True, sources=tuple(sources))
         root = SimpleNamespace(network=network, first_kept=0, head=lambda: head)
         forwarder = forwarding.Forwarder(root, 1)
