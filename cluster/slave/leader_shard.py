@@ -184,13 +184,17 @@ class LeaderShard(OpenShard):
         self.driver.run(step)
         return refusals
 
+    def is_about_to_reach(self, epoch: int) -> bool:
+        """Return whether the committed block `epoch` isn't applied yet, and `try_to_reach` would wait for it."""
+        return epoch > max(self.epoch, self._overdue_epoch)
+
     async def try_to_reach(self, epoch: int) -> None:
         """Wait until the committed block `epoch` is applied, so that admission sees its balances and nonces.
 
         After a timeout, admission goes on without that block, and doesn't wait for it again. A gateway runs only a
         few admissions at once, so a shard that is cut off from the master would otherwise delay all other shards.
         """
-        if epoch > max(self.epoch, self._overdue_epoch):
+        if self.is_about_to_reach(epoch):
             try:
                 await self.reached(epoch)
             except Unavailable:

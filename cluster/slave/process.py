@@ -16,7 +16,7 @@ import asyncio
 import contextlib
 import logging
 from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterable, Mapping
+from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
 from inspect import isawaitable
 from typing import Any, Final
@@ -59,7 +59,7 @@ from quarkparsec.shard.candidate import candidates_of
 from quarkparsec.shard.queries.table import decode_query
 from quarkparsec.shard.transaction_status import acknowledge
 from quarkparsec.shard.txpool.arrivals import Arrivals
-from quarkparsec.types import ShardId
+from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire import queries
 from quarkparsec.wire.copies import BuildFirstStates, CopyQuery
 from quarkparsec.wire.envelope import Message
@@ -410,18 +410,14 @@ class Slave:
         hindrance = await self._complete_pools(filter(None, shards))
         await pools.record(submissions)
         verdicts: list[str | None] = [None] * len(submissions)
-        acks, admitted, ahead_ms = [], [], clock_ahead_ms()
+        acks, admitted, behind, ahead_ms = [], [], [], clock_ahead_ms()
         for shard, positions in zip(shards, by_shard.values(), strict=True):
             if shard is None or not self._can_admit(shard, message.shard_count):
                 continue
-            candidates = candidates_of(
-                [submissions[position] for position in positions], self._chain_id
-            )
-            refusals, hashes = admit(shard, candidates, pools.guard), []
-            for position, candidate, refusal in zip(positions, candidates, refusals, strict=True):
-                verdicts[position] = refusal
-                if not refusal:
-                    hashes.append(candidate.transaction.hash)
+            own, hashes = self._offer(shard, message, positions)
+            for position, verdict in zip(positions, own, strict=True):
+                verdicts[position] = verdict
+            behind += [shard] if None in own else []
             admitted.append(pools.machine.admitted(shard.shard_id, hashes))
             if hashes:
                 acks.append(acknowledge(shard.machine, tuple(hashes), ahead_ms))
@@ -433,7 +429,26 @@ class Slave:
             for position in () if is_safe else by_shard[version.shard_id]:
                 verdicts[position] = None
                 hindrance = f"no other replica of shard {version.shard_id} has confirmed it, try again in a moment"
+        for shard in behind:
+            await shard.try_to_reach(message.last_blocks[shard.shard_id])
         return queries.Admitted(verdicts, acks, hindrance or "")
+
+    def _offer(
+        self, shard: LeaderShard, message: queries.Admit, positions: Sequence[int]
+    ) -> tuple[Sequence[str | None], list[Hash32]]:
+        """Offer `shard` the submissions at `positions`. Return their verdicts, and the hashes of the accepted ones.
+
+        A shard that hasn't applied its last block yet may refuse money that a receipt has shown, so its refusals
+        become retries. Waiting for that block before every offer would cost throughput.
+        """
+        submissions = [message.submissions[position] for position in positions]
+        candidates = candidates_of(submissions, self._chain_id)
+        refusals = admit(shard, candidates, self.registry.pools.guard)
+        pairs = zip(candidates, refusals, strict=True)
+        hashes = [candidate.transaction.hash for candidate, refusal in pairs if not refusal]
+        if shard.is_about_to_reach(message.last_blocks.get(shard.shard_id, 0)):
+            return [None if refusal else "" for refusal in refusals], hashes
+        return refusals, hashes
 
     async def _complete_pools(self, shards: Iterable[LeaderShard]) -> str | None:
         """Wait until the txpools of `shards` are complete. Return the error of the first one that times out, or
@@ -452,7 +467,8 @@ class Slave:
         with contextlib.suppress(Elsewhere):
             shard = await self.registry.led_shard(shard_id)
             await shard.split_into(message.shard_count)
-            await shard.try_to_reach(message.last_blocks.get(shard_id, 0))
+            if not shard.has_joined:  # its txpool may lack the transactions of its last block
+                await shard.try_to_reach(message.last_blocks.get(shard_id, 0))
             return shard
         return None
 

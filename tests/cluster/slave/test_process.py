@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 from typing import Any
 
@@ -129,6 +130,27 @@ def test_an_admitted_transaction_has_a_status(
         queued = FoundStatus(2, Stage.ADMITTED, Epoch(1), is_queued=True)
         assert await status(slave, later) == queued
         assert await status(slave, bytes(32)) is None
+        slave.close()
+
+    run_steadily(scene())
+
+
+def test_a_shard_that_has_just_started_accepts_nothing_before_its_last_block(
+    tmp_path, monkeypatch
+):
+    submission = Submission(2, transfer(ALICE, CAROL), recipient_of(ALICE), 0, False)
+
+    async def scene():
+        slave = open_slave(make_identity(tmp_path))
+        shard = slave.registry.led[ShardId(2)]
+        await slave.registry.pools.complete(shard)
+        sent = asyncio.create_task(slave.handle(GATEWAY, Admit(4, [submission], b"", {2: 3})))
+        await asyncio.wait([sent], timeout=0.1)
+        assert len(shard.pool) == 0
+        head = shard.machine.root_head._replace(epoch=Epoch(3))
+        monkeypatch.setattr(shard.machine._chain, "root_head", head)
+        shard.serve_waiting()
+        assert (await sent).verdicts == [""]
         slave.close()
 
     run_steadily(scene())
