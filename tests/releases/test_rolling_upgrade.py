@@ -17,6 +17,7 @@ from cluster.disk.checkpoint import is_database
 from cluster.runtime.exit_status import INCOMPATIBLE
 from quarkparsec.chain.rules import LATEST_REVISION
 from quarkparsec.codec.quantities import data
+from quarkparsec.root.load.leg_plan import SUMMED_CALLS_MIN
 from quarkparsec.versions import DATA_FORMAT, RELEASE
 from tests.cluster.one_loop import BOB, KEYS, transfer
 from tests.conformance.blocks import readers
@@ -134,16 +135,18 @@ class Upgrade:
         leaders = self._leaders()
         if {self.releases[slave] for slave, _ in leaders} != {self._old, RELEASE}:
             return False
+        # Many waiting calls run by sums, in any shard. Only the few that follow them are sure to take tickets.
+        self.load.send(4 * TRANSACTIONS)
+        self.receipts += self.load.settle()
         calls = self.load.call_across(len(leaders))
+        assert len(calls) < SUMMED_CALLS_MIN
         self.receipts += self.load.settle()
         for each, (home, there) in calls.items():
             assert ask(self.load.rpc, "eth_getTransactionReceipt", each)["status"] == "0x1"
             legs = ask(self.load.rpc, "qp_getTicket", each)["legs"]
             kinds = {int(leg["shardId"], 16): leg["kind"] for leg in legs}
             # The calls of several homes share a ticket, which shows the legs of all.
-            lenders = dict.fromkeys((home, there, *kinds), "writeSet")
-            # A busy slave leaves calls to their senders' shards.
-            assert kinds in (lenders | {there: "call"}, lenders | {home: "call"})
+            assert kinds == dict.fromkeys((home, *kinds), "writeSet") | {there: "call"}
         return self._leaders() == leaders
 
     def _leaders(self):
