@@ -23,11 +23,10 @@ from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.replication.placement.autopilot import (
     Autopilot,
-    Description,
     Situation,
     Split,
-    outcome_text,
 )
+from quarkparsec.replication.placement.control_pilot import Description, outcome_text
 from quarkparsec.replication.placement.control_plane import ControlChange, DismissSlave
 from quarkparsec.replication.placement.planner import Step
 from quarkparsec.root.failover.eligibility import Eligibility

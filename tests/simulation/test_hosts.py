@@ -4,7 +4,7 @@ from itertools import count
 
 import pytest
 
-from quarkparsec.replication.placement import autopilot, control_planner
+from quarkparsec.replication.placement import control_pilot, control_planner
 from quarkparsec.replication.placement.control_plane import AddLearner, ControlPlane, RemoveMember
 from tests.settings import amount
 from tests.simulation.checker import Violation
@@ -52,7 +52,7 @@ RULES = control_planner._Rules
 RETIRE = "retire another member's host"
 PLANTED = {
     "a change lowers what the cluster survives": (
-        (autopilot, "next_change", remove_the_old_member_first),
+        (control_pilot, "next_change", remove_the_old_member_first),
         (FIVE, RETIRE, "pause", 0),
     ),
     "status promises too much": (
@@ -77,7 +77,7 @@ PLANTED = {
         ),
     ),
     "a retirement doesn't end": (
-        (autopilot, "next_change", lambda *_: None),
+        (control_pilot, "next_change", lambda *_: None),
         (FIVE, "retire a host without a member", "the leading master crashes", 0),
     ),
 }

@@ -16,9 +16,9 @@
 
 from __future__ import annotations
 
-from collections import Counter, deque
-from collections.abc import Hashable, Iterable, Mapping, Sequence, Set
-from typing import Final, Generic, NamedTuple, TypeVar
+from collections import deque
+from collections.abc import Mapping, Sequence, Set
+from typing import Final, NamedTuple
 
 from msgspec.structs import replace
 
@@ -27,31 +27,18 @@ from quarkparsec.replication.moves.movers import MOVES_MAX, move_of
 from quarkparsec.replication.moves.plan import SHARDS_PER_SLAVE_MAX
 from quarkparsec.replication.placement.backlog import Backlog
 from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot, Replica
+from quarkparsec.replication.placement.control_pilot import (
+    READ_LOG,
+    ControlPilot,
+    Description,
+    describe,
+)
 from quarkparsec.replication.placement.control_plane import (
-    AbandonMove,
-    AddLearner,
-    BeginMove,
     ControlChange,
     ControlPlane,
-    DismissSlave,
-    FinishJoin,
-    FinishMove,
-    FinishRetirement,
-    Learner,
-    MoveMaster,
-    Promote,
-    RemoveMember,
-    Vacate,
-    check_change,
-)
-from quarkparsec.replication.placement.control_planner import (
-    ObservedHealth,
-    Rebuild,
-    Wait,
-    due_choices,
-    next_change,
 )
 from quarkparsec.replication.placement.desired_state import DesiredState
+from quarkparsec.replication.placement.failure_detector import ARRIVAL_MS, FailureDetector
 from quarkparsec.replication.placement.planner import (
     REPAIRS,
     RULES,
@@ -65,6 +52,7 @@ from quarkparsec.replication.placement.planner import (
     why_undrained,
     why_unreplaced,
 )
+from quarkparsec.replication.placement.retries import RETRY_MS, Retries
 from quarkparsec.root.failover.stalls import StallDetector
 from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
 from quarkparsec.root.topology import Move, Topology
@@ -72,7 +60,6 @@ from quarkparsec.types import ShardId
 from quarkparsec.wire.autopilot import AutopilotSettings, AutopilotView, CopyView, StepView
 from quarkparsec.wire.health import (
     ClusterHealth,
-    ProcessView,
     ReplicaReport,
     ReplicaStage,
     SlaveReport,
@@ -100,18 +87,6 @@ STEPS_SHOWN: Final = 8
 """The number of recent steps that operators see in the status. The log has all steps."""
 
 _FETCHING: Final = (ReplicaStage.COPYING, ReplicaStage.CATCHING_UP)
-
-ARRIVAL_MS: Final = 10_000
-"""A slave gets replicas this long after it connects. By then, the other slaves of its host have connected, too."""
-
-RETRY_MS: Final = (10_000, 3_600_000)
-"""The pause of all moves after a failure, and the longest pause of the move that failed. That move first waits
-twice as long as the others."""
-
-_READ_LOG: Final = "the leading master's log has the reason"
-"""The status is public, and an error may name addresses."""
-
-Target = TypeVar("Target", bound=Hashable)
 
 
 class Split(NamedTuple):
@@ -356,7 +331,7 @@ class Autopilot:
 
     def lost_control_plane(self) -> None:
         """Record that the roster or etcd's membership can't be read, so that no change can be planned."""
-        self._control.waiting = f"etcd doesn't tell where the masters and members are; {_READ_LOG}"
+        self._control.waiting = f"etcd doesn't tell where the masters and members are; {READ_LOG}"
 
     def _record_error(self, action: str, error: str) -> None:
         """Set `error` on the latest step with this `action` in the history that operators see."""
@@ -575,255 +550,3 @@ class Autopilot:
         idle = f"{slaves - count} of {slaves} slaves lead no shard"
         reason = f"a backlog that a split would relieve has lasted for a minute, while {idle}"
         return situation.no_split or Split(2 * count, reason)
-
-
-class Description(NamedTuple):
-    """A change of the control plane in words. The text is public, so it names a host by one of its slaves."""
-
-    action: str
-    reason: str
-
-
-class ControlPilot:
-    """The autopilot's state for the control plane: failed masters and etcd members, back-offs, refused changes,
-    and the ages of learners."""
-
-    def __init__(self) -> None:
-        self.waiting = ""
-        """Why the change that is due can't be made yet; "" if nothing is blocked."""
-        self.retries: Final = Retries[str]()
-        """The back-off for each host to which a move has failed."""
-        self._detector: Final = FailureDetector()
-        self._leader = ""
-        self._learner: Learner | None = None
-        self._learner_since_ms = 0
-        self._rebuilds_since_ms: dict[str, int] = {}
-        self._failed_rebuilds: Final = Counter[str]()
-        """By host, the rebuilds that have timed out since its member last had a vote."""
-        self._refused_since_ms: dict[ControlChange, int] = {}
-        """The changes that are still due although they have failed. The one that was tried last comes last."""
-
-    def watch(
-        self, now_ms: int, now_s: int, status: ClusterHealth, settings: AutopilotSettings
-    ) -> None:
-        """Note which masters and etcd members work."""
-        processes = [view for view in status.processes if view.kind in ("master", "etcd")]
-        self._detector.update(now_ms, now_s, processes, settings.replace_after_ms)
-        self._leader = next(
-            (view.name for view in processes if view.leads and view.kind == "master"), ""
-        )
-
-    def poll(
-        self, now_ms: int, snapshot: ClusterSnapshot, control: ControlPlane, *, is_on: bool
-    ) -> ControlChange | None:
-        """Return the next change to the masters or etcd members, or None. If one is blocked or has been refused,
-        `waiting` says so."""
-        self._watch_learners(now_ms, control)
-        detector, places = self._detector, {**control.masters, **control.members}
-        # What is known of a process that has just moved may be about its old host.
-        known = {name for name, host in places.items() if detector.hosts.get(name) == host}
-        circumstances = ObservedHealth(
-            is_on,
-            idle=places.keys() - known | known & detector.away_since_ms.keys(),
-            lost=known & detector.lost,
-            failed_hosts=self.retries.paused(now_ms),
-            leader=self._leader,
-            learner_ms=now_ms - self._learner_since_ms,
-            rebuilds={
-                host: Rebuild(now_ms - since_ms, self._failed_rebuilds[host])
-                for host, since_ms in self._rebuilds_since_ms.items()
-            },
-            refused_ms={
-                change: now_ms - since_ms for change, since_ms in self._refused_since_ms.items()
-            },
-        )
-        choice, refused = next_change(snapshot, control, circumstances), self._refused_since_ms
-        due = due_choices(snapshot, control, circumstances) if refused else [choice]
-        self._refused_since_ms = {change: refused[change] for change in refused if change in due}
-        reasons = [_refusal_text(change, snapshot, control) for change in self._refused_since_ms]
-        reasons += [wait.reason for wait in due if isinstance(wait, Wait)][:1]
-        self.waiting = "; and ".join(sorted(reasons))
-        if choice is None or isinstance(choice, Wait):
-            return None
-        check_change(control, choice)
-        return choice
-
-    def refused(self, now_ms: int, change: ControlChange) -> None:
-        """Record that `change` has failed, so that all other changes go first."""
-        self._refused_since_ms[change] = self._refused_since_ms.pop(change, now_ms)
-
-    def ended(self, now_ms: int, change: ControlChange, *, has_failed: bool) -> None:
-        """Start or clear the back-off of the host to which `change` moves a master or an etcd member.
-
-        `has_failed` means that the host's ports were blocked.
-        """
-        self._refused_since_ms.pop(change, None)
-        match change:
-            case RemoveMember(host) if host in self._rebuilds_since_ms:
-                del self._rebuilds_since_ms[host]
-                self._failed_rebuilds[host] += 1
-            case BeginMove(Learner(host=host)) | MoveMaster(host=host) if has_failed:
-                self.retries.failed(now_ms, host)
-            case AbandonMove(Learner(host=host), is_host_to_blame=True):
-                self.retries.failed(now_ms, host)
-            case FinishMove(Learner(host=host)):
-                self.retries.succeeded(host)
-
-    def _watch_learners(self, now_ms: int, control: ControlPlane) -> None:
-        """Note since when `control` has had its moving member, and each member that is rebuilding itself."""
-        if control.learner != self._learner:
-            self._learner, self._learner_since_ms = control.learner, now_ms
-        self._rebuilds_since_ms = {
-            host: self._rebuilds_since_ms.get(host, now_ms) for host in control.rebuilding
-        }
-        for host, member in (control.membership or {}).items():
-            if member.has_vote:
-                self._failed_rebuilds.pop(host, None)
-
-
-def _refusal_text(change: ControlChange, snapshot: ClusterSnapshot, control: ControlPlane) -> str:
-    """Return what the status says about a `change` that has failed, and will be tried again."""
-    names = {host: name for name, host in control.voters.items()}
-    names |= {control.learner.host: control.learner.name} if control.learner else {}
-    match change:
-        case Promote(host):
-            return f"{names[host]} gets its vote once it has caught up with the other members"
-        case AddLearner(host):
-            action = f"add {names[host]} to etcd"
-        case RemoveMember(host):
-            action = f"remove {names.get(host, 'a learner')} from etcd"
-        case DismissSlave(name):
-            action = f"remove {name}"
-        case _:
-            description = describe(change, snapshot, control)
-            action = description.action if description else "write the roster"
-    return f"can't {action} yet; {_READ_LOG}"
-
-
-def describe(
-    change: ControlChange, snapshot: ClusterSnapshot, control: ControlPlane
-) -> Description | None:
-    """Return the description of a change that starts or ends an operation, or None for an intermediate change."""
-
-    def named(host: str) -> str:
-        slaves = [place.name for place in snapshot.topology.slaves if place.host == host]
-        return f"the host of {next(iter(slaves or control.desired.leaving.get(host, ())), 'no slave')}"
-
-    match change:
-        case BeginMove(Learner(name, host), reason) | MoveMaster(name, host, reason):
-            return Description(f"move {name} to {named(host)}", reason)
-        case AbandonMove(Learner(name, host), error):
-            return Description(f"abort moving {name} to {named(host)}", error)
-        case RemoveMember(host) if host in control.rebuilding:
-            name = next(name for name, place in control.members.items() if place == host)
-            return Description(f"abort rebuilding {name}", "it hasn't caught up in time")
-        case RemoveMember(host) if control.learner and control.learner.host == host:
-            action = f"remove {control.learner.name} from {named(host)} again"
-            return Description(action, "etcd has refused for too long to remove the old member")
-        case Vacate(name):
-            return Description(f"remove {name} from its host", "that host is being retired")
-        case FinishRetirement(host):
-            return Description(f"retire {named(host)}", "an operator has requested it")
-    return None
-
-
-def outcome_text(change: ControlChange) -> str:
-    """Return the log line for a change that `describe` doesn't cover. Unlike the status, the log may name
-    addresses."""
-    match change:
-        case AddLearner(host):
-            return f"etcd has a learner on {host}"
-        case Promote(host):
-            return f"the etcd member on {host} was promoted to a voting member"
-        case RemoveMember(host):
-            return f"the etcd member on {host} was removed"
-        case FinishMove(Learner(name, host)):
-            return f"{name} is on {host} now"
-        case DismissSlave(name):
-            return f"{name} was removed"
-        case FinishJoin(host):
-            return f"{host} has finished joining"
-    return str(change)
-
-
-class FailureDetector:
-    """A failure detector with a timeout: which processes are down, which have failed, and which may get work.
-
-    A process that is connected but makes no progress counts as down (`root.health`). After each `update`, every
-    process is in exactly one of `away_since_ms` and `fit_from_ms`.
-    """
-
-    def __init__(self) -> None:
-        self.away_since_ms: dict[str, int] = {}
-        """For each process that is down: since when."""
-        self.fit_from_ms: dict[str, int] = {}
-        """For each process that works: from when it may get work."""
-        self.on_probation: Set[str] = frozenset()
-        """The processes that have failed, and haven't stayed up for a whole timeout since."""
-        self.hosts: dict[str, str] = {}
-        """The host of each process at the last update."""
-
-    @property
-    def lost(self) -> Set[str]:
-        """The processes that have failed and are still down, so that they should be replaced."""
-        return self.on_probation & self.away_since_ms.keys()
-
-    def update(
-        self, now_ms: int, now_s: int, processes: Iterable[ProcessView], timeout_ms: int
-    ) -> None:
-        """Update the state from `processes`. The wall clock `now_s` only dates outages that began under another
-        master.
-
-        A process has failed once it is down for `timeout_ms`. It must then stay up for as long before it gets work.
-        """
-        views = {process.name: process for process in processes}
-        self._forget_moved({name: process.host for name, process in views.items()})
-        self.away_since_ms = away = {
-            name: self.away_since_ms.get(
-                name, now_ms - 1_000 * max(0, now_s - (process.away_since_s or now_s))
-            )
-            for name, process in views.items()
-            if not process.works
-        }
-        self.fit_from_ms = {
-            name: self.fit_from_ms.get(
-                name, now_ms + (timeout_ms if name in self.on_probation else ARRIVAL_MS)
-            )
-            for name in views.keys() - away.keys()
-        }
-        fit = {name for name, from_ms in self.fit_from_ms.items() if now_ms >= from_ms}
-        overdue = {name for name, since_ms in away.items() if now_ms >= since_ms + timeout_ms}
-        self.on_probation = (views.keys() & self.on_probation) - fit | overdue
-
-    def _forget_moved(self, hosts: dict[str, str]) -> None:
-        """Reset each process that `hosts` shows on a new host, because its failures were the old host's."""
-        moved = {name for name, host in hosts.items() if self.hosts.get(name, host) != host}
-        self.hosts, self.on_probation = hosts, self.on_probation - moved
-        for name in moved:
-            self.away_since_ms.pop(name, None)
-            self.fit_from_ms.pop(name, None)
-
-
-class Retries(Generic[Target]):
-    """Exponential back-off for the targets of failed moves. The pause doubles with each failure."""
-
-    def __init__(self) -> None:
-        self._failures: Final[dict[Target, tuple[int, int]]] = {}
-        """For each target: the time of its last failure, and the length of the pause that began then."""
-
-    def failed(self, now_ms: int, target: Target) -> None:
-        """Note that a move to `target` has failed."""
-        _, pause_ms = self._failures.get(target, (0, RETRY_MS[0]))
-        self._failures[target] = now_ms, min(2 * pause_ms, RETRY_MS[1])
-
-    def succeeded(self, target: Target) -> None:
-        """Forget the failures of `target`."""
-        self._failures.pop(target, None)
-
-    def clear(self) -> None:
-        """Forget all failures."""
-        self._failures.clear()
-
-    def paused(self, now_ms: int) -> set[Target]:
-        """Return the targets that are still backing off."""
-        return {target for target, times_ms in self._failures.items() if now_ms < sum(times_ms)}

@@ -121,6 +121,7 @@ def test_an_order_waits_for_a_shard_that_is_held_for_a_leader_transfer(
 def test_only_an_order_that_can_succeed_cancels_the_autopilots_copy(tmp_path, monkeypatch):
     step = Step(Move(2, "slave-1"), "slave-0", "it is a test")
     monkeypatch.setattr("quarkparsec.replication.placement.autopilot.ARRIVAL_MS", 0)
+    monkeypatch.setattr("quarkparsec.replication.placement.failure_detector.ARRIVAL_MS", 0)
     monkeypatch.setattr(Autopilot, "_choose", Mock(side_effect=chain([step], repeat(""))))
     monkeypatch.setattr(ShardCopy, "make", lambda _: asyncio.Event().wait())
 

@@ -3,7 +3,7 @@
 import pytest
 
 from quarkparsec.errors import InvariantBroken
-from quarkparsec.replication.placement import autopilot
+from quarkparsec.replication.placement import control_pilot
 from quarkparsec.replication.placement.control_plane import (
     AddLearner,
     ControlPlane,
@@ -56,7 +56,7 @@ def test_a_harmful_change_breaks_an_invariant(change, allowed, harmful, why):
 def test_a_planner_that_removes_a_needed_member_changes_nothing(monkeypatch):
     world = Hosts("---")
     world.switch_off("c")
-    monkeypatch.setattr(autopilot, "next_change", lambda *_: RemoveMember("b"))
+    monkeypatch.setattr(control_pilot, "next_change", lambda *_: RemoveMember("b"))
     with pytest.raises(InvariantBroken, match="a working majority"):
         world.run(5)
     assert world.etcd.voters == ["a", "b", "c"]
