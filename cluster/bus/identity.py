@@ -88,7 +88,9 @@ def load_identity(path: Path, track: Track = untracked) -> Identity:
     folder = path.absolute().parent
     genesis = load_genesis(folder / config.genesis, track)
     if config.min_epoch_ms is not None:  # the operator's choice, not part of the chain
-        genesis = msgspec.structs.replace(genesis, min_epoch_ms=config.min_epoch_ms)
+        genesis = msgspec.structs.replace(
+            genesis, min_epoch_ms=config.min_epoch_ms, full_epoch_ms=0
+        )
     secrets = Watched([folder / config.secret], partial(load_secrets, folder / config.secret))
     addresses = AddressBook(path.absolute())
     return Identity(folder, config, genesis, secrets()[0], addresses, secrets, path.name)

@@ -1,7 +1,8 @@
 """Epoch scheduler: when the next epoch opens, which shards take part in it, and how much slow work it takes.
 
-An epoch opens when there is work: `min_epoch_ms` after the last one if a transaction can run. It opens later if all
-waiting transactions are priced below the base fee (empty blocks lower the base fee) or need an absent shard.
+An epoch opens when there is work: `min_epoch_ms` after the last one if a transaction can run, or `full_epoch_ms`
+after one that has filled a shard's block. It opens later if all waiting transactions are priced below the base fee
+(empty blocks lower the base fee) or need an absent shard.
 If the genesis file sets a heartbeat, an epoch also opens at that interval, unless every shard is absent or the disk
 is nearly full. After a block with transactions, the next few come sooner, because clients may wait for confirmations.
 A requested split or change of rules opens an epoch, too, and so does a contract that is being spread. So does a new
@@ -57,6 +58,7 @@ from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.live_spreading import Spreader, shards_of_step
 from quarkparsec.root.load import leg_plan
+from quarkparsec.root.load.advice import FULL_SHARE
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.rule_changes import RuleChanges
@@ -143,7 +145,7 @@ class Pace:
         self._genesis: Final = genesis
         self.opened_ms = 0
         self._interval_ms = genesis.min_epoch_ms
-        """The time between the starts of two epochs while transactions are ready. Invariant: >= min_epoch_ms."""
+        """The time between two epochs' starts while transactions are ready. Invariant: >= shortest_epoch_ms."""
         self.backlog_ms = 0
         """By how much a backlog, or a slow pace, makes the next epoch longer than a busy one."""
         self._long_ms: Final = 2 * paced_ms(LONG_EPOCH_MS // 2, genesis.min_epoch_ms)
@@ -240,11 +242,13 @@ class Pace:
             sorted([(report.shard_id, report.turn_gas) for report in reports if report.wants_turn])
         )
 
-    def committed(self, now_ms: int, transactions: int, *, has_room: bool = True) -> None:
+    def committed(
+        self, now_ms: int, transactions: int, *, has_room: bool = True, is_full: bool = False
+    ) -> None:
         """Adapt the timing to a committed epoch with `transactions` transactions: set the interval to the next epoch,
         and after slow work, how long heavy transactions and lock escalations must wait.
 
-        `has_room`: whether the epoch's blocks were less than half full.
+        `has_room`: whether the epoch's blocks were less than half full. `is_full`: whether any of them was full.
         """
         left = max(0, self._confirmations - 1)
         self._confirmations = self._genesis.confirmations if transactions else left
@@ -258,7 +262,8 @@ class Pace:
         )
         took_ms = now_ms - self.opened_ms
         backlog_ms = _backlog_ms(transactions, took_ms) if has_room else 0
-        self._interval_ms = max(self._genesis.min_epoch_ms, busy_ms + backlog_ms)
+        least_ms = self._genesis.shortest_epoch_ms if is_full else self._genesis.min_epoch_ms
+        self._interval_ms = max(least_ms, busy_ms + backlog_ms)
         self.backlog_ms = max(backlog_ms, self._genesis.min_epoch_ms - BUSY_EPOCH_MS)
         reports, self._reports = self._reports, ()
         had_turn = any(report.has_run_turn for report in reports)
@@ -314,6 +319,12 @@ class Pace:
             is_chosen = heartbeat_ms < POLLED_EPOCH_MS
             times_ms.append(beat_ms if is_chosen else max(beat_ms, self._quiet_until_ms))
         return min(times_ms, default=None)
+
+
+def has_full_shard(block: RootBlock) -> bool:
+    """Return whether any shard has filled its part of `block`. One busy contract does that while others idle."""
+    headers = [block.summaries[shard_id].shard_header() for shard_id in block.participants]
+    return any(header.gas_used >= FULL_SHARE * header.gas_limit for header in headers)
 
 
 def _backlog_ms(transactions: int, took_ms: int) -> int:
@@ -472,7 +483,8 @@ class Schedule:
             self._shards[shard_id].record_epoch(now_ms, now_ms - self.pace.opened_ms)
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
-        self.pace.committed(now_ms, count, has_room=has_room)
+        is_full = self._genesis.full_epoch_ms > 0 and has_full_shard(block)
+        self.pace.committed(now_ms, count, has_room=has_room, is_full=is_full)
         self.minute.committed(count, block.header.gas_used / block.header.gas_limit)
         self.minute.use_gas_limit(rules_after(self._genesis, block).gas_limit)
         # Gateways from before RUNS_ANYWHERE never send Hurry, and transactions that didn't fit the block must not be

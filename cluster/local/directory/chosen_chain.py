@@ -29,7 +29,7 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.limits import CHOSEN_TIME_S_MAX
 from quarkparsec.primitives.progress import Track
 
-_SETTINGS: Final = (*SETTINGS, "confirmations")
+_SETTINGS: Final = (*SETTINGS, "confirmations", "full_epoch_ms")
 
 _UNUSABLE: Final = (
     "Warning: all ether of the included testnet belongs to an account whose key nobody has, so nobody can pay for "

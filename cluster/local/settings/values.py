@@ -75,7 +75,7 @@ def configured(config: ClusterConfig, genesis: Genesis) -> Values:
     values = _with_gateway(config, genesis, first)
     for other in others:
         values |= differing(other.name, _with_gateway(config, genesis, other), values)
-    for name in ("heartbeat_ms", "confirmations", "history_ms", "archive"):
+    for name in ("full_epoch_ms", "heartbeat_ms", "confirmations", "history_ms", "archive"):
         values[f"genesis.{name}"] = Value(getattr(genesis, name), Source.FILE)
     if config.min_epoch_ms is None:
         values["min-epoch-ms"] = Value(genesis.min_epoch_ms, Source.FILE)

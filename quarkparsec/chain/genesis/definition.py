@@ -43,7 +43,8 @@ from quarkparsec.types import (
 )
 
 SETTINGS: Final = ("min_epoch_ms", "heartbeat_ms", "history_ms", "archive")
-"""Fields that aren't part of the hash, and so may change. `confirmations` is one, too."""
+"""Fields that aren't part of the hash, and so may change. A file can leave out two more: `confirmations` and
+`full_epoch_ms`."""
 
 USUAL_CONFIRMATIONS: Final = 12
 """The default number of blocks that quickly follow the last transaction: as many as careful clients wait for."""
@@ -135,6 +136,13 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
     """Whether the producer may spread an existing contract."""
     collect_base_fee: bool = False
     """Whether the coinbase gets the base fee, which is otherwise burned."""
+    full_epoch_ms: int = 0
+    """What replaces `min_epoch_ms` after a full block, if it is shorter; 0 for nothing."""
+
+    @property
+    def shortest_epoch_ms(self) -> int:
+        """The least time between the beginnings of two epochs, if the first one's block was full."""
+        return min(self.min_epoch_ms, self.full_epoch_ms or self.min_epoch_ms)
 
     @property
     def empty_until(self) -> int:
@@ -177,8 +185,8 @@ class Genesis(msgspec.Struct, frozen=True, dict=True):
 
     @property
     def history(self) -> int:
-        """The number of past epochs whose state can be read. They never come faster than `min_epoch_ms`."""
-        return -(-self.history_ms // max(1, self.min_epoch_ms))
+        """The number of past epochs whose state can be read: those of `history_ms` at the quickest pace."""
+        return -(-self.history_ms // max(1, self.shortest_epoch_ms))
 
     @property
     def supply(self) -> Wei:
@@ -283,7 +291,8 @@ def edited_since(block_0: RootBlock, genesis: Genesis) -> InvalidInput:
     reason = ", ".join(changes) or "its chain id, fork, other rules or accounts differ"
     return InvalidInput(
         f"the genesis file isn't the one with which this chain began: {reason}. "
-        "Undo the change; only min_epoch_ms, heartbeat_ms, confirmations, the history and archive may change "
-        "there. `quarkparsec change-rules` changes the fork, the limits, the fees, the coinbase, the permissions, "
+        "Undo the change; only min_epoch_ms, full_epoch_ms, heartbeat_ms, confirmations, the history and archive "
+        "may change there. "
+        "`quarkparsec change-rules` changes the fork, the limits, the fees, the coinbase, the permissions, "
         "the producer and the members of a running chain"
     )

@@ -29,6 +29,9 @@ FIELDS: Final[Mapping[str, str]] = {
         too. If it is left out, the base fee is burned.""",
     "min_epoch_ms": """The minimum time between the beginnings of two epochs. A busy chain waits
         [somewhat longer](scheduling.md#the-pace-of-epochs). Below 500, ethers 5 can miss events.""",
+    "full_epoch_ms": """What replaces `min_epoch_ms` after a block that has used 80 % of a shard's gas, if it is
+        shorter. So a slow pace leaves no slave idle while transactions wait. If it is 0 or left out, `min_epoch_ms`
+        always holds. `new-genesis` sets it.""",
     "heartbeat_ms": """How often an idle chain makes a block; 0 means never.""",
     "confirmations": """How many blocks follow the last transaction, at most two a second, for clients that wait for
         confirmations. They also come without a heartbeat. If it is left out, that is 12.""",

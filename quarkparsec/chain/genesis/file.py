@@ -96,6 +96,7 @@ def parse_genesis(text: bytes, known: Alloc | None = None, track: Track = untrac
         base_fee=Wei(file.get("base_fee", read_number)),
         coinbase=file.get("coinbase", read_address),
         min_epoch_ms=file.get("min_epoch_ms", _read_count),
+        full_epoch_ms=file.get("full_epoch_ms", _read_count, 0),
         heartbeat_ms=file.get("heartbeat_ms", _read_count),
         confirmations=file.get("confirmations", _read_count, USUAL_CONFIRMATIONS),
         history_ms=file.get("history_ms", _read_count),
