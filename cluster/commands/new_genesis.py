@@ -50,7 +50,7 @@ from cluster.configuration.genesis_file import (
 from cluster.disk.durable import write_file
 from cluster.gateway.page.faucet_key import faucet_key_beside
 from cluster.local.directory.rollback import Rollback
-from cluster.local.sizing.choice import small_machine_notes
+from cluster.local.sizing.choice import USUAL_SHARDS, default_shards, small_machine_notes
 from cluster.network.keys import add_key, key_beside
 from cluster.runtime.cores import usable_cores
 from quarkparsec.chain.fees import TRANSACTION_GAS, lowest_base_fee
@@ -68,6 +68,7 @@ from quarkparsec.chain.genesis.values import (
 from quarkparsec.chain.members.quorum import usual_threshold
 from quarkparsec.chain.permissions.roles import MINTER, ListRole, first_entry, roles_in
 from quarkparsec.chain.rules import USUAL_DOUBLING_S
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.checksum import with_checksum
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -78,9 +79,10 @@ from quarkparsec.types import Address, Recipient, home_key
 
 WEI_PER_ETHER: Final = 10**18
 FAUCET_ETHER: Final = 10**9
-SHARDS: Final = 4
-GAS_PER_MS: Final = 120_000
-"""A shard's gas limit for each millisecond between blocks: 5,700 payments a second, about what one core executes."""
+GAS_PER_MS: Final = 450_000
+"""A shard's gas limit for each millisecond between blocks: about what one fast core executes of ordinary calls."""
+FULL_EPOCH_MS: Final = 150
+"""The pace of full blocks. Osaka's highest gas limit gives GAS_PER_MS at this pace, but not at the usual one."""
 
 _PLACEHOLDERS: Final = (0, 0xFEE00)
 """Coinbases whose key nobody has: that of most other files, and that of the included ones."""
@@ -180,7 +182,7 @@ class _AllocationType(ValueType[Allocation]):
     "--shards",
     type=int,
     help="Number of shards, a power of two.",
-    show_default=f"{SHARDS}, or pyquarkchain's",
+    show_default=f"{USUAL_SHARDS} if this machine has cores for them, else 1; or pyquarkchain's",
 )
 @click.option(
     "--fund",
@@ -197,7 +199,7 @@ class _AllocationType(ValueType[Allocation]):
     "--free-gas", is_flag=True, help="No base fee, so that accounts without ether can send."
 )
 @rule_options(
-    gas_limit="that of a base file of yours, or 120,000 for each millisecond between blocks",
+    gas_limit="that of a base file of yours, or 450,000 for each millisecond between blocks, up to the fork's most",
     coinbase="the base file's if it is a real one, else the faucet or the first funded account",
     children_at_home="the base file's, or else yes, unless that has same_key or a common key",
     live_spreading="the base file's, or else yes, unless that has same_key",
@@ -330,7 +332,11 @@ def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dic
         else plain_fields(text)
     )
     if not is_foreign and shards is None:
-        fields["shard_count"] = SHARDS
+        fields["shard_count"] = default_shards(usable_cores())
+    if is_included(base) and wanted_ms is None and options["gas_limit"] is None:
+        fields["full_epoch_ms"] = FULL_EPOCH_MS
+    elif wanted_ms is not None:
+        fields.pop("full_epoch_ms", None)  # a chosen pace holds for all blocks
     keeps = options["keep_accounts"]
     if keeps or (keeps is None and (is_foreign or not (is_included(base) or options["fund"]))):
         fields["alloc"] = load_object(text)["alloc"]
@@ -503,7 +509,7 @@ def _print_summary(
         genesis.permissions,
     )
     click.echo(
-        f"{output}: chain {genesis.chain_id}, {genesis.shard_count} shards, {ether:,} ether, "
+        f"{output}: chain {genesis.chain_id}, {counted(genesis.shard_count, 'shard')}, {ether:,} ether, "
         f"hash {genesis.hash.hex()}"
     )
     is_lost = int.from_bytes(genesis.coinbase, "big") in _PLACEHOLDERS
@@ -589,9 +595,14 @@ def _block_interval_lines(genesis: Genesis) -> list[str]:
             f"  A transaction waits up to {_duration(interval_ms)} for its block. With a lower --min-epoch-ms, "
             f"receipts come sooner, but below {POLLED_EPOCH_MS}, ethers 5 misses events"
         )
-    payments = genesis.gas_limit // TRANSACTION_GAS * 1_000 // max(1, interval_ms)
+    full_ms = genesis.shortest_epoch_ms
+    payments = genesis.gas_limit // TRANSACTION_GAS * 1_000 // max(1, full_ms)
     rate = f", enough for {payments:,} payments a second" if interval_ms else ""
     lines = [cost, f"Gas: {genesis.gas_limit:,} in each shard's block (gas_limit){rate}"]
+    if full_ms < interval_ms:
+        lines.insert(
+            1, f"  After a full block, the next comes in {_duration(full_ms)} (full_epoch_ms)"
+        )
     if interval_ms < POLLED_EPOCH_MS and 0 < genesis.heartbeat_ms < POLLED_EPOCH_MS:
         lines.insert(1, "  With this heartbeat, it even misses them while the chain is idle")
     return lines

@@ -18,6 +18,9 @@ from quarkparsec.codec.plurals import counted
 SLAVES_MAX: Final = 64
 """The slaves of a new cluster on one machine. Each slave has a connection to every other one."""
 
+USUAL_SHARDS: Final = 4
+"""The shards of a new chain, on a machine on which shards pay."""
+
 SMALL_MACHINE_CORES: Final = 2
 """With so many cores or fewer, a cluster has the smallest layout: two slaves, and a gateway inside the master."""
 
@@ -45,11 +48,6 @@ def shards_for(cores: int) -> int:
     return 1 << (_slaves_max_for(cores).bit_length() - 1)
 
 
-def cores_for(slaves: int) -> int:
-    """Return the fewest cores of which `slaves` take at most two thirds."""
-    return math.ceil(3 * slaves / 2)
-
-
 def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
     """Yield the lines that describe a new cluster's processes, with advice if it has too few shards for its cores."""
     slaves = counted(len(config.slaves), "slave")
@@ -68,13 +66,28 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
         yield f"With {counted(shards, 'shard')}, some of these cores stay idle. For more, {how}."
 
 
+def default_shards(cores: int) -> int:
+    """Return the shards of a new chain on a machine with `cores`. Too few can be mended, but too many can't."""
+    return USUAL_SHARDS if _do_shards_pay(cores) else 1
+
+
 def small_machine_notes(shards: int, cores: int) -> Iterator[str]:
-    """Yield a note if `cores` are too few for several `shards` to be faster than one."""
-    if shards > 1 and cores < (BREAK_EVEN_CORES or 0):
-        yield (
-            f"Note: shards pay from about {BREAK_EVEN_CORES} cores on, and this machine has {cores}. If the chain "
-            "will run on so few, --shards 1 is often faster; quarkparsec reshard doubles the shards later"
-        )
+    """Yield a note if `cores` are too few for several shards to be clearly faster than one."""
+    if BREAK_EVEN_CORES is None or _do_shards_pay(cores):
+        return
+    advice = (
+        "If the chain will run on so few, --shards 1 is about as fast or faster"
+        if shards > 1
+        else f"If the chain will get more, or several machines, choose --shards {USUAL_SHARDS}"
+    )
+    yield (
+        f"Note: shards pay from about {BREAK_EVEN_CORES} cores on, and this machine has {cores}. {advice}; "
+        "quarkparsec reshard doubles the shards later"
+    )
+
+
+def _do_shards_pay(cores: int) -> bool:
+    return cores >= (BREAK_EVEN_CORES or math.inf)
 
 
 def _slaves_max_for(cores: int) -> int:

@@ -180,9 +180,16 @@ FUNDED = "--chain-id", "7", "--fund", f"{RICH}=5"
 
 @pytest.mark.parametrize(
     ("shards", "cores", "enough", "is_noted"),
-    [(4, 5, 6, True), (2, 5, 6, True), (4, 6, 6, False), (1, 5, 6, False), (4, 5, None, False)],
+    [
+        (4, 5, 6, True),
+        (2, 5, 6, True),
+        (4, 6, 6, False),
+        (1, 5, 6, True),
+        (1, 6, 6, False),
+        (4, 5, None, False),
+    ],
 )
-def test_several_shards_on_too_few_cores_get_a_note(
+def test_a_machine_with_too_few_cores_for_shards_gets_a_note(
     tmp_path, monkeypatch, shards, cores, enough, is_noted
 ):
     monkeypatch.setattr("cluster.local.sizing.choice.BREAK_EVEN_CORES", enough)
@@ -190,6 +197,32 @@ def test_several_shards_on_too_few_cores_get_a_note(
     code, said, _ = run(tmp_path, *FUNDED, "--shards", str(shards))
     assert (code, "shards pay from" in said) == (0, is_noted)
     assert ("about 6 cores on, and this machine has 5" in said) == is_noted
+
+
+@pytest.mark.parametrize(("cores", "enough", "shards"), [(5, 6, 1), (6, 6, 4), (64, None, 1)])
+def test_a_new_chain_has_several_shards_only_where_they_pay(
+    tmp_path, monkeypatch, cores, enough, shards
+):
+    monkeypatch.setattr("cluster.local.sizing.choice.BREAK_EVEN_CORES", enough)
+    monkeypatch.setattr("cluster.commands.new_genesis.usable_cores", lambda: cores)
+    _, said, genesis = run(tmp_path, *FUNDED)
+    assert (genesis.shard_count, "choose --shards 4" in said) == (shards, cores == 5)
+
+
+@pytest.mark.parametrize(
+    ("flags", "full_ms"),
+    [((), 150), (("--min-epoch-ms", "500"), 0), (("--gas-limit", "8000000"), 0)],
+)
+def test_full_blocks_come_sooner_unless_the_pace_or_the_gas_is_chosen(tmp_path, flags, full_ms):
+    _, said, genesis = run(tmp_path, *FUNDED, *flags)
+    assert (genesis.full_epoch_ms, "the next comes in 150 ms" in said) == (full_ms, bool(full_ms))
+    assert ("enough for 21,300 payments a second" in said) == bool(full_ms)
+
+
+def test_a_chosen_pace_also_holds_for_the_full_blocks_of_a_base_file(tmp_path):
+    (tmp_path / "base.json").write_bytes(text(min_epoch_ms=500, full_epoch_ms=100))
+    _, _, genesis = run(tmp_path, "--base", str(tmp_path / "base.json"), "--min-epoch-ms", "900")
+    assert genesis.shortest_epoch_ms == 900
 
 
 def test_a_new_chain_has_steady_fees_and_ethereums_pace_and_says_so(tmp_path):
@@ -209,9 +242,9 @@ def test_a_new_chain_has_steady_fees_and_ethereums_pace_and_says_so(tmp_path):
 @pytest.mark.parametrize(
     ("flags", "pace_ms", "gas_limit", "words"),
     [
-        ((), 500, 60_000_000, "waits up to 500 ms for its block"),
+        ((), 500, 2**26, "waits up to 500 ms for its block"),
         (("--min-epoch-ms", "20"), 20, 30_000_000, "ethers 5 misses events without an error"),
-        (("--min-epoch-ms", "550"), 550, 66_000_000, "enough for 5,712 payments a second"),
+        (("--min-epoch-ms", "100"), 100, 45_000_000, "enough for 21,420 payments a second"),
         (("--gas-limit", "8000000"), 500, 8_000_000, "enough for 760 payments a second"),
     ],
 )

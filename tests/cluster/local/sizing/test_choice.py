@@ -8,7 +8,7 @@ from cluster.configuration.cluster_file import load_config
 from cluster.local.directory.hosts import names_here
 from cluster.local.directory.layout import DataDirectory, Options, check_options
 from cluster.local.launcher import processes
-from cluster.local.sizing.choice import choose, cores_for, describe
+from cluster.local.sizing.choice import choose, describe
 from quarkparsec.errors import InvalidInput
 
 ORDINARY = Options(None, None, None, 0, 0, None)
@@ -45,12 +45,6 @@ def test_there_are_never_more_processes_than_cores_or_more_slaves_than_shards():
             slaves, gateways = choose(cores, shards)
             assert slaves <= shards
             assert slaves + gateways <= cores
-
-
-def test_the_cores_for_some_slaves_are_the_fewest_on_which_a_cluster_gets_them():
-    for slaves in (4, 8, 16, 64):
-        cores = cores_for(slaves)
-        assert choose(cores - 1, slaves).slaves < choose(cores, slaves).slaves == slaves
 
 
 def test_gateways_get_the_cores_that_the_users_slaves_leave():
