@@ -8,6 +8,10 @@ token        the code and the call data of that token
 signing      wallets, and signing on all cores
 preparation  the plan of a test; funds the senders and signs everything before the measurement
 session      one load test from beginning to end, with the check of all receipts and nonces
+sending      sends a load, as signed transactions or as wallets
+tracker      the state of every transaction that was sent
+wallet_style the requests that a wallet makes around a transaction
+plain_client a fast client for those many requests
 report       the results, as a table or JSON
 options      the options that the benchmarks share
 command      the command line

@@ -44,8 +44,12 @@ MNEMONIC_ACCOUNTS: Final = 10
 
 @click.command(
     cls=Command,
-    examples=["loadtest --transactions 2000", "loadtest --kind erc20 --cross-shard 50"],
-    usual="--url --data-dir --transactions --kind --cross-shard --json",
+    examples=[
+        "loadtest --transactions 2000",
+        "loadtest --kind erc20 --cross-shard 50",
+        "loadtest --kind erc20 --style wallets",
+    ],
+    usual="--url --data-dir --transactions --kind --style --cross-shard --json",
 )
 @url_options("JSON-RPC URL of the node.")
 @transactions_option(10_000)
@@ -53,6 +57,13 @@ MNEMONIC_ACCOUNTS: Final = 10
 @number_option("--in-flight", 32, "Number of concurrent requests.", 1, 1_000)
 @batch_option(1)
 @kind_option
+@click.option(
+    "--style",
+    type=click.Choice(["signed", "wallets"]),
+    default="signed",
+    help="Only send signed transactions; or let every sender be a wallet, which reads its balance, nonce and the "
+    "fees, has the gas estimated, sends, and waits for the receipt. Wallets ignore --in-flight and --backlog.",
+)
 @cross_shard_option(0)
 @probes_option
 @click.option(
@@ -141,5 +152,9 @@ def workload_of(kind: str, cross_shard: int) -> Workload:
     return TokenTransfers(cross_shard) if kind == "erc20" else Transfers(cross_shard)
 
 
-def _plan(poll_ms: float, kind: str, cross_shard: int, **given: Any) -> LoadPlan:
-    return LoadPlan(poll_s=poll_ms / 1_000, workload=workload_of(kind, cross_shard), **given)
+def _plan(poll_ms: float, kind: str, cross_shard: int, style: str, **given: Any) -> LoadPlan:
+    """Return the plan for the options. Raises click's UsageError."""
+    if (as_wallets := style == "wallets") and given["batch"] > 1:
+        raise click.UsageError("Wallets send one transaction in a request, so leave --batch out.")
+    workload = workload_of(kind, cross_shard)
+    return LoadPlan(poll_s=poll_ms / 1_000, workload=workload, as_wallets=as_wallets, **given)

@@ -6,7 +6,7 @@ import asyncio
 import random
 import secrets
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import partial
 from itertools import zip_longest
 from typing import Final, NamedTuple
@@ -15,7 +15,7 @@ from rich.progress import Progress
 
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest import home_shards
-from cluster.commands.loadtest.funding import carry_out, contract_gas, fund, set_up
+from cluster.commands.loadtest.funding import contract_gas, fund, set_up
 from cluster.commands.loadtest.home_shards import Funder, settle, spread
 from cluster.commands.loadtest.signing import Signed, Wallet, wallets
 from cluster.commands.loadtest.workload import (
@@ -26,7 +26,6 @@ from cluster.commands.loadtest.workload import (
     Fees,
     Population,
     ScriptedSender,
-    Stage,
     Stream,
     Workload,
     choose_fees,
@@ -64,13 +63,12 @@ class ShardSenders(NamedTuple):
     def gas(self, workload: Workload) -> int:
         """Return the most gas that these senders' transactions can use, including the transfers that fund them."""
         counts = self.counts
-        transactions = sum(counts.values()) + len(counts) * workload.set_up_calls
-        return transactions * workload.gas_limit + len(counts) * TRANSFER_GAS
+        return sum(counts.values()) * workload.gas_limit + len(counts) * TRANSFER_GAS
 
     def amounts(self, workload: Workload, fees: Fees) -> dict[Recipient, int]:
         """Return the wei that each sender needs for all its transactions."""
-        most, before = workload.gas_limit * fees.cap + VALUE, workload.set_up_calls
-        return {wallet.recipient: (before + count) * most for wallet, count in self.counts.items()}
+        most = workload.gas_limit * fees.cap + VALUE
+        return {wallet.recipient: count * most for wallet, count in self.counts.items()}
 
 
 def _create_senders(
@@ -169,14 +167,6 @@ async def prepare(
         return address
 
     addresses = await asyncio.gather(*map(fund_shard, groups))
-    stage = Stage(
-        client,
-        chain_info.shard_count,
-        {shard_id: funder.wallet for shard_id, funder in chain_info.funders.items()},
-        [wallet for group in groups for wallet in group.counts],
-        partial(carry_out, client, common),
-    )
-    plan = replace(plan, workload=await workload.set_up(stage))
     progress.update(task, description="signing")
     deployed = {
         shard: address for shard, address in zip(recipients, addresses, strict=True) if address
@@ -195,10 +185,9 @@ def _affordable_fees(
 ) -> Fees:
     """Choose the highest fees that every shard's funder can afford. Raises Rejected."""
     offers = []
-    set_up_gas = workload.set_up_gas(sum(len(group.counts) for group in groups))
     for group in groups:
         budget = int(chain_info.funders[group.shard_id].balance * BALANCE_SHARE)
-        gas = group.gas(workload) + contract_gas(contracts[group.shard_id]) + set_up_gas
+        gas = group.gas(workload) + contract_gas(contracts[group.shard_id])
         offers.append(choose_fees(base_fee, gas, budget))
     return min(offers, key=lambda fees: fees.cap)
 
@@ -219,8 +208,7 @@ def _sign(
     )
 
     def make_sender(shard_id: ShardId, wallet: Wallet) -> ScriptedSender:
-        seen = population._replace(sender=wallet.recipient)
-        return ScriptedSender(wallet, plan.workload.script(shard_id, seen))
+        return ScriptedSender(wallet, plan.workload.script(shard_id, population))
 
     load: list[tuple[ScriptedSender, int]] = []
     idle: list[tuple[ScriptedSender, int]] = []
@@ -231,9 +219,7 @@ def _sign(
         ]
         for probes, (wallet, count) in ((idle, group.idle_prober), (loaded, group.loaded_prober)):
             probes.append((make_sender(group.shard_id, wallet), count))
-    signed = partial(
-        sign_streams, common=common, source=source, first_nonce=plan.workload.set_up_calls
-    )
+    signed = partial(sign_streams, common=common, source=source)
     return Load(
         [group.shard_id for group in groups if group.load],
         signed(load),
@@ -272,11 +258,11 @@ class LoadPlan:
     """Time between two requests for the receipt of a probe."""
     backlog: int = 4_000
     """Sending pauses while so many transactions wait for a block."""
-    sampled_receipts: int | None = None
-    """How many receipts are checked afterwards; None checks all."""
     timeout_s: float = 120
     """Limit for the measured part."""
     cpu_times_s: Callable[[], Mapping[str, float]] = dict
     """The CPU time that each process of the node has used so far, if that is known."""
     seed: bytes = field(default_factory=lambda: secrets.token_bytes(SEED_BYTES))
     """All keys and random choices depend on it."""
+    as_wallets: bool = False
+    """Whether every sender is a wallet, which reads, sends one transaction, and waits for its receipt."""

@@ -57,6 +57,10 @@ class LoadReport:
     """The time from sending to a block for the load itself. The generator keeps a backlog, so this isn't latency."""
     cpu_s: dict[str, float]
     """The CPU time of each process of the node, if the plan knows it."""
+    style: str = "signed"
+    """How the transactions were sent: "signed", or by "wallets"."""
+    retries: int = 0
+    """The wallets' reads that were repeated, because the node couldn't serve them at once."""
 
     @property
     def accepted_per_s(self) -> float:
@@ -99,6 +103,7 @@ def render(report: LoadReport) -> RenderableType:
     """Render `report` for a terminal."""
     table = LabelledRows()
     how = "one per request" if report.batch == 1 else f"{report.batch} per request"
+    how = "from wallets" if report.style == "wallets" else how
     shards = ", ".join(map(str, report.shards))
     table.add_row("node", f"{report.client} at {report.url}, chain id {report.chain_id}")
     table.add_row(
@@ -141,6 +146,10 @@ def _verdict(report: LoadReport) -> str:
 
 def _remarks(report: LoadReport) -> list[str]:
     remarks = [f"[red]{count} × {reason}[/red]" for reason, count in report.errors.items()]
+    if report.retries:
+        remarks.append(
+            f"[yellow]the node couldn't serve {report.retries:,} reads, which were repeated[/yellow]"
+        )
     if report.shards_without_funds:
         shards = ", ".join(map(str, report.shards_without_funds))
         remarks.append(

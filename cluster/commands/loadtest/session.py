@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import itertools
-import re
 import time
-from collections import Counter, deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, Final, NamedTuple
@@ -15,6 +13,7 @@ import aiohttp
 from rich.progress import Progress
 
 from cluster.access.rpc_client import RpcClient
+from cluster.commands.loadtest.plain_client import fastest_client
 from cluster.commands.loadtest.preparation import (
     ChainInfo,
     Load,
@@ -23,7 +22,9 @@ from cluster.commands.loadtest.preparation import (
     prepare,
 )
 from cluster.commands.loadtest.report import LoadReport, measure_latency
+from cluster.commands.loadtest.sending import send_as_wallets, send_streams
 from cluster.commands.loadtest.signing import Signed, Wallet
+from cluster.commands.loadtest.tracker import LoadTracker
 from cluster.commands.loadtest.workload import Stream
 from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
@@ -38,9 +39,6 @@ POLL_S = 0.01
 RECEIPT_TIMEOUT_S = 10.0
 
 PROBE_TIMEOUT_S = 30.0
-
-_HEX: Final = re.compile(r"0x[0-9a-fA-F]+")
-_NUMBER: Final = re.compile(r"\d+")
 
 
 class Observations(NamedTuple):
@@ -112,9 +110,7 @@ async def _measure(
     started = time.perf_counter()
     try:
         async with asyncio.timeout(plan.timeout_s), asyncio.TaskGroup() as tasks:
-            tasks.create_task(
-                send_streams(client, load.streams, plan.in_flight, plan.batch, tracker)
-            )
+            tasks.create_task(_send(client, plan, load.streams, tracker))
             tasks.create_task(_follow_chain(client, first_block, tracker, blocks))
             for stream in load.loaded_probes:
                 tasks.create_task(
@@ -125,6 +121,16 @@ async def _measure(
         tracker.errors[f"timed out after {plan.timeout_s:g} s"] += 1
     cpu_s = {name: spent - cpu_before[name] for name, spent in plan.cpu_times_s().items()}
     return Observations(tracker, started, blocks, idle_ms, loaded_ms, cpu_s)
+
+
+async def _send(
+    client: RpcClient, plan: LoadPlan, streams: Sequence[Stream], tracker: LoadTracker
+) -> None:
+    if plan.as_wallets:
+        with fastest_client(client) as fast:
+            await send_as_wallets(fast, streams, tracker)
+    else:
+        await send_streams(client, streams, plan.in_flight, plan.batch, tracker)
 
 
 async def _probe_under_load(
@@ -157,10 +163,7 @@ async def _report(
 ) -> LoadReport:
     """Verify the receipts and nonces of the `measured` load, and build the report."""
     tracker, started = measured.tracker, measured.started
-    checked, blocks = tracker.committed, measured.blocks
-    if plan.sampled_receipts is not None:
-        checked, blocks = set(sorted(checked)[: plan.sampled_receipts]), []
-    failed = await failed_transactions(client, checked, blocks)
+    failed = await failed_transactions(client, tracker.committed, measured.blocks)
     wrong_nonces = await _count_wrong_nonces(client, load.streams, tracker)
     return LoadReport(
         url=shown_url(plan.url),
@@ -188,6 +191,8 @@ async def _report(
         loaded=measure_latency(measured.loaded_ms),
         waits=measure_latency(tracker.waits_ms),
         cpu_s=measured.cpu_s,
+        style="wallets" if plan.as_wallets else "signed",
+        retries=tracker.retries,
     )
 
 
@@ -229,7 +234,7 @@ async def _count_wrong_nonces(
     wrong, undecided = 0, tracker.in_doubt.union(tracker.pending)
     for count, stream in zip(counts, streams, strict=True):
         hashes = {data(transaction.hash) for transaction in stream.transactions}
-        least = stream.first_nonce + len(hashes & tracker.committed)
+        least = len(hashes & tracker.committed)
         wrong += not least <= int(count, 16) <= least + len(hashes & undecided)
     return wrong
 
@@ -300,87 +305,6 @@ async def _record_block(
     return last
 
 
-class Unsent:
-    """The unsent transactions of one sender."""
-
-    def __init__(self, stream: Stream) -> None:
-        self._remaining = deque(stream.transactions)
-
-    def __len__(self) -> int:
-        return len(self._remaining)
-
-    def take(self) -> Signed:
-        return self._remaining.popleft()
-
-    def drop_remaining(self) -> None:
-        """Drop the remaining transactions."""
-        self._remaining.clear()
-
-
-async def send_streams(
-    client: RpcClient, streams: Sequence[Stream], in_flight: int, batch: int, tracker: LoadTracker
-) -> None:
-    """Send all `streams` with `in_flight` concurrent requests of `batch` transactions, and update `tracker`.
-
-    Each task has one request in flight, and takes transactions from its own senders round-robin, which keeps each
-    sender's nonces in order. After a refusal, the sender's later transactions are not sent, because they would wait
-    for the missing nonce.
-    """
-    lanes = [streams[start::in_flight] for start in range(min(in_flight, len(streams)))]
-    try:
-        await asyncio.gather(*(_send_lane(client, lane, batch, tracker) for lane in lanes))
-    finally:
-        tracker.sending_done = True
-
-
-async def _send_lane(
-    client: RpcClient, streams: Sequence[Stream], batch: int, tracker: LoadTracker
-) -> None:
-    """Send `streams` with one request at a time, pausing while the backlog is full."""
-    rotation = deque(Unsent(stream) for stream in streams)
-    while taken := take_round_robin(rotation, batch):
-        await tracker.wait_for_capacity()
-        sent_at = time.perf_counter()
-        for _, transaction in taken:
-            tracker.record_sent(data(transaction.hash), sent_at)
-        outcomes = await _send(client, [transaction for _, transaction in taken])
-        now = time.perf_counter()
-        for (unsent, transaction), outcome in zip(taken, outcomes, strict=True):
-            if isinstance(outcome, Exception):
-                record = (
-                    tracker.record_unanswered
-                    if isinstance(outcome, Unavailable)
-                    else tracker.record_refused
-                )
-                record(data(transaction.hash), str(outcome))
-                unsent.drop_remaining()
-            else:
-                tracker.record_accepted(now)
-
-
-def take_round_robin(rotation: deque[Unsent], count: int) -> list[tuple[Unsent, Signed]]:
-    """Take up to `count` transactions from the senders in `rotation`, round-robin. Finished senders are removed."""
-    taken: list[tuple[Unsent, Signed]] = []
-    while rotation and len(taken) < count:
-        unsent = rotation.popleft()
-        if unsent:
-            taken.append((unsent, unsent.take()))
-            rotation.append(unsent)
-    return taken
-
-
-async def _send(client: RpcClient, transactions: Sequence[Signed]) -> Sequence[object]:
-    """Send `transactions` in one request, and return the outcome of each: its hash, or an exception."""
-    calls = [("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in transactions]
-    try:
-        if len(calls) == 1:
-            method, params = calls[0]
-            return [await client.call(method, *params)]
-        return await client.batch(calls)
-    except (Rejected, Unavailable) as error:
-        return [error] * len(calls)
-
-
 async def probe(
     client: RpcClient,
     transactions: Iterable[Signed],
@@ -402,90 +326,3 @@ async def probe(
         await wait_for_receipt(client, transaction.hash, poll_s, PROBE_TIMEOUT_S)
         elapsed_ms.append((time.perf_counter() - start) * 1_000)
     return elapsed_ms
-
-
-class LoadTracker:
-    """The state of every transaction of the load, shared by the tasks that send and that follow the chain."""
-
-    def __init__(self, total: int, backlog_max: int) -> None:
-        self.total: Final = total
-        self.accepted = 0
-        self.unsent = total
-        """The number not sent yet.
-
-        At the end, those that follow a refusal of the same sender, or missed the timeout.
-        """
-        self.errors: Final[Counter[str]] = Counter()
-        self.pending: Final[dict[str, float]] = {}
-        """The send time of each transaction that is in no block yet, by hash."""
-        self.waits_ms: Final[list[float]] = []
-        """The time from sending each transaction to seeing it in a block."""
-        self.committed: Final[set[str]] = set()
-        self.in_doubt: Final[set[str]] = set()
-        """The transactions whose request got no answer, so that the node may have them, and that are in no block yet.
-        """
-        self.sending_done = False
-        self.last_sent = self.last_committed = 0.0
-        """When the last transaction was accepted, and when the last was committed, by `time.perf_counter`."""
-        self._backlog_max: Final = backlog_max
-        self._has_capacity: Final = asyncio.Condition()
-
-    async def wait_for_capacity(self) -> None:
-        """Wait until the backlog is below its limit."""
-        async with self._has_capacity:
-            await self._has_capacity.wait_for(lambda: len(self.pending) < self._backlog_max)
-
-    def record_sent(self, transaction_hash: str, now: float) -> None:
-        """Record that a transaction is about to be sent."""
-        self.unsent -= 1
-        self.pending[transaction_hash] = now
-
-    def record_accepted(self, now: float) -> None:
-        """Record that the node has accepted a transaction."""
-        self.accepted += 1
-        self.last_sent = now
-
-    def record_refused(self, transaction_hash: str, reason: str) -> None:
-        """Record that the node has refused a transaction for this `reason`."""
-        self.pending.pop(transaction_hash, None)
-        self.errors[error_kind(reason)] += 1
-
-    def record_unanswered(self, transaction_hash: str, reason: str) -> None:
-        """Record that a transaction's request got no answer.
-
-        It isn't waited for, but counts if it appears in a block.
-        """
-        self.record_refused(transaction_hash, reason)
-        if transaction_hash in self.committed:
-            self.accepted += 1
-        else:
-            self.in_doubt.add(transaction_hash)
-
-    def record_error(self, step: str, error: Exception) -> None:
-        """Record the `error` of a `step` other than sending the load."""
-        self.errors[f"{step}: {error_kind(str(error))}"] += 1
-
-    async def record_block(self, hashes: list[str], now: float) -> None:
-        """Record that a new block contains the transactions `hashes`, which needn't belong to the load."""
-        if taken := self.in_doubt and self.in_doubt.intersection(hashes):
-            self.in_doubt.difference_update(taken)
-            self.committed.update(taken)
-            self.accepted += len(taken)
-        ours = self.pending.keys() & hashes
-        if ours:
-            self.waits_ms.extend(
-                (now - self.pending.pop(transaction_hash)) * 1_000 for transaction_hash in ours
-            )
-            self.committed.update(ours)
-            self.last_committed = now
-            async with self._has_capacity:
-                self._has_capacity.notify_all()
-
-    @property
-    def is_done(self) -> bool:
-        return self.sending_done and not self.pending
-
-
-def error_kind(reason: str) -> str:
-    """Return `reason` with its numbers masked, so that similar errors are counted together."""
-    return _NUMBER.sub("N", _HEX.sub("0x…", reason))[:200]

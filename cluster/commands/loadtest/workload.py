@@ -8,10 +8,9 @@ from __future__ import annotations
 
 import random
 from abc import ABC, abstractmethod
-from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Any, Final, NamedTuple, TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from typing import Final, NamedTuple, TypeVar
 
-from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.home_shards import spread
 from cluster.commands.loadtest.signing import (
     DynamicFeeTransaction,
@@ -72,19 +71,6 @@ class Population(NamedTuple):
     receivers: ByShard
     """Accounts without known keys."""
     contracts: Mapping[ShardId, Recipient]
-    sender: Recipient | None = None
-    """The sender for which `Workload.script` is being called."""
-
-
-class Stage(NamedTuple):
-    """The client, accounts and send function that a workload can use in `Workload.set_up`."""
-
-    client: RpcClient
-    shard_count: int
-    funders: Mapping[ShardId, Wallet]
-    senders: Sequence[Wallet]
-    carry_out: Callable[[Sequence[Step]], Awaitable[list[dict[str, Any]]]]
-    """Sends transactions, and returns their receipts. Raises Rejected unless all succeed."""
 
 
 class Workload(ABC):
@@ -92,8 +78,6 @@ class Workload(ABC):
 
     gas_limit = TRANSFER_GAS
     """The gas limit of the workload's most expensive transaction."""
-    set_up_calls = 0
-    """The transactions that `set_up` sends from each sender. The load's nonces follow theirs."""
 
     @property
     @abstractmethod
@@ -107,17 +91,6 @@ class Workload(ABC):
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
         """Return the contract to deploy on `shard_id` before the load, if any."""
         return None
-
-    def set_up_gas(self, senders: int) -> int:
-        """Return the most gas that `set_up` takes from one funder, given the number of `senders`."""
-        return 0
-
-    async def set_up(self, stage: Stage) -> Workload:
-        """Do any further set-up once the senders are funded.
-
-        Returns the workload to run, which may hold its results.
-        """
-        return self
 
     @abstractmethod
     def script(self, shard_id: ShardId, population: Population) -> Script:
@@ -143,25 +116,23 @@ class Stream(NamedTuple):
 
     sender: Recipient
     transactions: list[Signed]
-    first_nonce: int = 0
 
 
 def sign_streams(
     counts: Sequence[tuple[ScriptedSender, int]],
     common: CommonFields,
     source: random.Random,
-    first_nonce: int = 0,
 ) -> list[Stream]:
     """Generate and sign transactions for each sender in `counts`, as many as it is paired with."""
     jobs = [
         (
             sender.wallet,
-            [unsigned(sender.script(n, source), first_nonce + n, common) for n in range(count)],
+            [unsigned(sender.script(n, source), n, common) for n in range(count)],
         )
         for sender, count in counts
     ]
     return [
-        Stream(wallet.recipient, transactions, first_nonce)
+        Stream(wallet.recipient, transactions)
         for (wallet, _), transactions in zip(jobs, sign_all(jobs), strict=True)
     ]
 

@@ -41,6 +41,7 @@ class SmallNode:
         """Transactions to another shard, from accounts that weren't funded from the start."""
         self.sent: Final[Counter[Recipient]] = Counter()
         """The number of transactions of each account."""
+        self.estimates = 0
         self._founders: Final = frozenset(balances)
         self._shard_count: Final = shard_count
         self._contracts: Final[dict[Recipient, Recipient]] = {}
@@ -84,6 +85,13 @@ class SmallNode:
 
     def eth_getTransactionCount(self, recipient: str, _: str) -> str:  # noqa: N802
         return quantity(self.nonces.get(Recipient(parse_data(recipient)), 0))
+
+    def eth_maxPriorityFeePerGas(self) -> str:  # noqa: N802
+        return quantity(1)
+
+    def eth_estimateGas(self, _: dict[str, str]) -> str:  # noqa: N802
+        self.estimates += 1
+        return quantity(TRANSFER_GAS)
 
     def eth_blockNumber(self) -> str:  # noqa: N802
         self._make_block()

@@ -7,21 +7,19 @@ from unittest.mock import AsyncMock
 import pytest
 from aiohttp.test_utils import TestServer
 from aiohttp.web import Application
-from benchmarks.workloads.hot_spots import Duel, OneAccount, OneContract
-from benchmarks.workloads.payouts import Payouts
 from rich.progress import Progress
 
 from cluster.commands.loadtest.payments import TokenTransfers, Transfers
 from cluster.commands.loadtest.preparation import LoadPlan
 from cluster.commands.loadtest.report import LoadReport
-from cluster.commands.loadtest.session import LoadTracker, run_load_test
+from cluster.commands.loadtest.session import run_load_test
 from cluster.commands.loadtest.signing import Wallet
+from cluster.commands.loadtest.tracker import LoadTracker
 from cluster.commands.loadtest.workload import Workload
 from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import parse_data
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.types import Recipient
 from tests.cluster.commands.loadtest.small_node import SmallNode
 from tests.cluster.steady_loop import run_steadily
 
@@ -42,6 +40,7 @@ def _load(
     workload: Workload = TRANSFERS,
     probes: int = 8,
     timeout_s: float = 20,
+    as_wallets: bool = False,
 ) -> LoadReport:
     async def run() -> LoadReport:
         application = Application()
@@ -59,6 +58,7 @@ def _load(
                 backlog=50,
                 timeout_s=timeout_s,
                 seed=b"seed",
+                as_wallets=as_wallets,
             )
             return await run_load_test(plan, funded, Progress(disable=True))
 
@@ -96,53 +96,6 @@ def test_the_share_of_transactions_between_shards_is_exact(
 def test_transactions_between_shards_need_two_shards() -> None:
     with pytest.raises(Rejected, match="needs 2 shards"):
         _load(_node(1), FUNDED, 1, Transfers(10))
-
-
-def test_one_account_can_receive_every_transfer() -> None:
-    node = _node(4)
-    report = _load(node, FUNDED, 25, OneAccount(), probes=0)
-    assert report.is_flawless
-    (payee,) = {transaction.to for transaction in node.crossed}
-    assert payee is not None
-    assert node.balances[payee] == 120
-
-
-def test_one_contract_can_be_called_from_every_other_shard() -> None:
-    node = _node(4)
-    report = _load(node, FUNDED, 25, OneContract())
-    assert report.is_flawless
-    assert len(node.crossed) == 120 + 2 * 8
-    assert len({transaction.to for transaction in node.crossed}) == 1
-    assert {node.shard_of(transaction.sender) for transaction in node.crossed} == {1, 2, 3}
-    assert report.shards == [1, 2, 3]
-
-
-def test_in_a_duel_accounts_on_two_shards_pay_each_other() -> None:
-    node = _node(4)
-    report = _load(node, FUNDED, 25, Duel(), probes=0)
-    assert report.is_flawless
-    assert report.senders == 2
-    pairs = {(transaction.sender, transaction.to) for transaction in node.crossed}
-    ((first, second), back) = pairs
-    assert back == (second, first)
-    assert node.sent[first] == 60
-
-
-@pytest.mark.parametrize(("percent", "paying"), [(0, 0), (50, 45), (100, 90)])
-def test_remote_calls_cross_shards_and_a_share_pays_active_callers(
-    percent: int, paying: int
-) -> None:
-    node = _node(4)
-    report = _load(node, FUNDED, 25, Payouts(percent), probes=0)
-    assert report.is_flawless
-    assert len(node.crossed) == 120
-    payouts = [each for each in node.crossed if each.data]
-    assert len(payouts) == paying
-    for payout in payouts:
-        payee = Recipient(payout.data[-20:])
-        assert payout.to is not None
-        assert node.shard_of(payee) == node.shard_of(payout.to) != node.shard_of(payout.sender)
-        assert node.sent[payee] == 10
 
 
 def test_a_shard_without_a_funded_account_gets_no_load_and_is_reported() -> None:
@@ -241,3 +194,27 @@ def test_after_a_timeout_unsent_transactions_are_not_refused_and_late_ones_are_n
     assert report.errors == {"timed out after 0.2 s": 1}
     assert (report.accepted, report.skipped, report.wrong_nonces) == (50, 70, 0)
     assert not report.is_flawless
+
+
+def test_wallets_estimate_every_transaction_and_never_have_two_waiting():
+    node = _node(4)
+    report = _load(node, FUNDED, probes=0, as_wallets=True)
+    assert (report.is_flawless, report.committed, node.estimates) == (True, 120, 120)
+    assert (report.as_json()["style"], report.retries) == ("wallets", 0)
+    assert max(map(len, node.blocks[-report.blocks :])) <= report.senders
+
+
+def test_a_wallet_stops_at_a_refusal_and_the_report_names_it():
+    node = _node(1)
+    node.refused.add(4)
+    report = _load(node, FUNDED[:1], probes=0, as_wallets=True)
+    assert report.errors == {"nonce N is not liked": 12}
+    assert (report.committed, report.skipped, report.wrong_nonces) == (48, 60, 0)
+
+
+def test_wallets_say_which_method_a_node_lacks():
+    node = _node(1)
+    node.eth_maxPriorityFeePerGas = None
+    report = _load(node, FUNDED[:1], probes=0, as_wallets=True)
+    assert report.errors == {"a wallet's read: eth_maxPriorityFeePerGas: no such method": 12}
+    assert (report.committed, report.skipped) == (0, 120)

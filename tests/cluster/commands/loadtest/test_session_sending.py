@@ -7,8 +7,9 @@ from collections import deque
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.commands.loadtest.session import Unsent, error_kind, take_round_robin
+from cluster.commands.loadtest.sending import Unsent, take_round_robin
 from cluster.commands.loadtest.signing import Signed
+from cluster.commands.loadtest.tracker import error_kind
 from cluster.commands.loadtest.workload import Stream
 from quarkparsec.types import Hash32, Recipient
 
