@@ -1,9 +1,10 @@
-"""The code of another commit, to measure it in turn with the present one."""
+"""A copy of the node's code: that of another commit, or the present one, which may then be edited meanwhile."""
 
 from __future__ import annotations
 
 import compileall
 import io
+import shutil
 import subprocess
 import tarfile
 from collections.abc import Iterator
@@ -19,8 +20,21 @@ FOLDERS: Final = ("cluster", "quarkparsec", "genesis")
 
 
 @contextmanager
-def checked_out(commit: str) -> Iterator[Path]:
-    """Provide a temporary folder with the node's code at `commit`. Raises InvalidInput, Unavailable."""
+def checked_out(commit: str | None) -> Iterator[Path]:
+    """Provide a temporary folder with the node's code at `commit`, or as it is. Raises InvalidInput, Unavailable."""
+    with scratch_folder() as folder:
+        if commit is None:
+            for name in FOLDERS:
+                shutil.copytree(ROOT / name, folder / name, symlinks=True)
+        else:
+            with tarfile.open(fileobj=io.BytesIO(_archive(commit))) as archive:
+                archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since 3.11.4
+                archive.extractall(folder)  # noqa: S202 - the repository's own files
+        compileall.compile_dir(folder, quiet=1)  # or else each of its processes does it
+        yield folder
+
+
+def _archive(commit: str) -> bytes:
     command = ["git", "archive", "--end-of-options", commit, *FOLDERS]
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
@@ -28,9 +42,4 @@ def checked_out(commit: str) -> Iterator[Path]:
         raise Unavailable("a baseline needs git") from None
     if done.returncode:
         raise InvalidInput(f"cannot check out {commit}: {done.stderr.decode().strip()}")
-    with scratch_folder() as folder:
-        with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
-            archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since 3.11.4
-            archive.extractall(folder)  # noqa: S202 - the repository's own files
-        compileall.compile_dir(folder, quiet=1)  # or else each of its processes does it
-        yield folder
+    return done.stdout

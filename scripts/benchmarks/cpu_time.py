@@ -5,18 +5,22 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
+from statistics import fmean
 from typing import Final
 
+import psutil
+
 from cluster.commands.loadtest.report import LoadReport
+from cluster.runtime.cores import quotas
+from quarkparsec.errors import Unavailable
 
 _TICKS_PER_S: Final = os.sysconf("SC_CLK_TCK")
 _ENDED_CHILDREN: Final = slice(13, 15)
 """The positions of their user and kernel time in /proc/<pid>/stat, after the name."""
 
 US_PER_S: Final = 1_000_000
-IDLE_S: Final = 4
-"""Several heartbeats."""
 QUIET_S: Final = 0.02
 QUIET_POLLS_MAX: Final = 15_000
 """Five minutes, which is enough to compact millions of accounts."""
@@ -33,13 +37,6 @@ def cpu_meter(processes: Mapping[str, int]) -> Callable[[], dict[str, float]]:
     return lambda: {name: now - before[name] for name, now in cpu_times_s(processes).items()}
 
 
-def idle_shares(processes: Mapping[str, int]) -> dict[str, float]:
-    """Measure the share of a core that each process uses without any request, by name."""
-    meter = cpu_meter(processes)
-    time.sleep(IDLE_S)
-    return {name: spent_s / IDLE_S for name, spent_s in meter().items()}
-
-
 def cpu_us(report: LoadReport, prefix: str = "") -> float:
     """Return the CPU time per transaction of the processes whose names begin with `prefix`."""
     spent_s = sum(seconds for name, seconds in report.cpu_s.items() if name.startswith(prefix))
@@ -51,19 +48,37 @@ def own_memory_kib(pid: int) -> int:
     return _status(pid, "RssAnon")
 
 
-def peak_memory_kib(pid: int) -> int:
-    """Return the sum of the highest resident memory of a process and of each descendant, with mapped files."""
-    return _status(pid, "VmHWM") + sum(map(peak_memory_kib, _children(pid)))
-
-
 def _status(pid: int, name: str) -> int:
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     return sum(int(line.split()[1]) for line in lines if line.startswith(name))
 
 
+def family_of(pid: int) -> list[int]:
+    """Return a process and all its descendants."""
+    return [pid, *(member for child in _children(pid) for member in family_of(child))]
+
+
 def _children(pid: int) -> list[int]:
-    lists = [path.read_text() for path in Path(f"/proc/{pid}").glob("task/*/children")]
-    return [int(child) for children in lists for child in children.split()]
+    children: list[int] = []
+    with suppress(OSError):  # the process has ended
+        for thread in Path(f"/proc/{pid}/task").iterdir():
+            with suppress(OSError):
+                children += map(int, (thread / "children").read_bytes().split())
+    return children
+
+
+def machine_busy_s() -> float:
+    """Return the mean time for which the cores that this process may use have been busy, whoever used them.
+
+    Under a quota, that is the CPU time of all that share it, divided by its cores.
+    """
+    allowed = os.sched_getaffinity(0)
+    for quota in quotas():
+        if quota.cores < len(allowed) and (used_s := quota.used_s()) is not None:
+            return used_s / quota.cores
+    times = psutil.cpu_times(percpu=True)
+    own = times if len(times) <= len(allowed) else [times[core] for core in allowed]
+    return time.monotonic() - fmean(core.idle + core.iowait for core in own)
 
 
 def wait_for_compactions() -> None:
@@ -75,10 +90,20 @@ def wait_for_compactions() -> None:
             return
 
 
-def _seconds(process: int) -> float:
-    folder = Path(f"/proc/{process}")
-    fields = (folder / "stat").read_text().rpartition(")")[2].split()
-    ended_s = sum(map(int, fields[_ENDED_CHILDREN])) / _TICKS_PER_S
+def own_seconds(pid: int) -> float:
+    """Return the CPU time of a process without its descendants. Raises OSError if it has ended."""
     # This is Linux's clock_getcpuclockid(). The ticks in /proc are too coarse for the cost of an epoch.
-    own_s = time.clock_gettime(~process << 3 | 2)
-    return own_s + ended_s + sum(map(_seconds, _children(process)))
+    return time.clock_gettime(~pid << 3 | 2)
+
+
+def _seconds(process: int) -> float:
+    """Return the CPU time of a process with its descendants. Raises Unavailable if it has ended."""
+    try:
+        fields = Path(f"/proc/{process}/stat").read_text().rpartition(")")[2].split()
+        total_s = own_seconds(process) + sum(map(int, fields[_ENDED_CHILDREN])) / _TICKS_PER_S
+    except OSError:
+        raise Unavailable(f"the process {process} has ended while it was measured") from None
+    for child in _children(process):
+        with suppress(Unavailable):  # its time will count among that of the ended children
+            total_s += _seconds(child)
+    return total_s

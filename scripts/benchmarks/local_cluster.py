@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import os
 import random
 import secrets
 import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractAsyncContextManager, asynccontextmanager, contextmanager, suppress
+from contextlib import asynccontextmanager, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -79,13 +80,10 @@ class Node:
         """Run a coroutine function with a client of this node."""
 
         async def connected() -> _Answer:
-            async with self._client() as client:
+            async with connect(self.url) as client:
                 return await ask(client, *given, **named)
 
         return uvloop.run(connected())
-
-    def _client(self) -> AbstractAsyncContextManager[RpcClient]:
-        return connect(self.url)
 
     def call(self, method: str, *params: Any) -> Any:
         """Return the result of one JSON-RPC call. Raises Rejected, Unavailable."""
@@ -167,13 +165,16 @@ def running_cluster(
 
     Its genesis file is that of `write_genesis`; without `shards`, it is `genesis` or the launcher's own. It can also
     run in a given `data_dir`. `url` then chooses one of the gateways that have been added there. `code` is a folder
-    with the node of another commit.
+    with a copy of the node.
     """
     port = free_port()
     with scratch_folder() as folder:
         data_dir = data_dir or folder / "data"
-        command = [
-            *_launcher(code),
+        launcher = (
+            command_from(code, "cluster.local.launcher") if code else [sys.executable, LAUNCHER]
+        )
+        command: list[object] = [
+            *launcher,
             "--data-dir",
             data_dir,
             "--start-timeout-s",
@@ -194,12 +195,11 @@ def running_cluster(
             yield local
 
 
-def _launcher(code: Path | None) -> list[object]:
-    if code is None:
-        return [sys.executable, LAUNCHER]
-    # The other commit's script would install its own versions of the packages into this environment.
-    start = "from cluster.local.launcher import main; main()"
-    return ["env", f"PYTHONPATH={code}", sys.executable, "-P", "-c", start]
+def command_from(code: Path, module: str) -> list[str]:
+    """Return the command that runs `main` of a `module` in the folder `code`, whose `bin` comes first on the PATH."""
+    # Another commit's script would install its own versions of the packages into this environment.
+    variables = f"PYTHONPATH={code}", f"PATH={code / 'bin'}{os.pathsep}{os.environ['PATH']}"
+    return ["env", *variables, sys.executable, "-P", "-c", f"from {module} import main; main()"]
 
 
 @contextmanager
@@ -282,7 +282,7 @@ async def connect(url: str) -> AsyncIterator[RpcClient]:
 
 @contextmanager
 def scratch_folder() -> Iterator[Path]:
-    with TemporaryDirectory(prefix="quarkparsec-bench-", ignore_cleanup_errors=True) as folder:
+    with TemporaryDirectory(ignore_cleanup_errors=True) as folder:
         yield Path(folder)
 
 

@@ -53,4 +53,6 @@ def artifact_in(archive: Path, artifact: str) -> Any:
 
 def bytecode_in(archive: Path, artifact: str) -> bytes:
     """Return the creation code in a compiler's JSON file within a package. Raises Unavailable."""
-    return bytes.fromhex(artifact_in(archive, artifact)["bytecode"].removeprefix("0x"))
+    code = artifact_in(archive, artifact)["bytecode"]
+    text = code if isinstance(code, str) else code["object"]  # the second form is forge's
+    return bytes.fromhex(text.removeprefix("0x"))

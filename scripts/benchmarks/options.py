@@ -30,19 +30,6 @@ def shards_option(least: int = 1) -> Decorator:
 
 
 slaves_option: Final = count_option("--slaves", 2, "slaves")
-rounds_option: Final = count_option("--rounds", 1, "rounds; several begin with a warm-up")
-pace_option: Final = click.option(
-    "--min-epoch-ms",
-    type=click.IntRange(0, 10_000),
-    help="Minimum time between two blocks of a dapp's chain.",
-    show_default="that of new-genesis",
-)
-gas_limit_option: Final = click.option(
-    "--gas-limit",
-    type=click.IntRange(1),
-    help="Gas limit of each shard's block on a dapp's chain.",
-    show_default="that of new-genesis",
-)
 commit_option: Final = click.option(
     "--commit", help="Measure the node of this commit instead of the present one."
 )

@@ -3,22 +3,27 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from statistics import fmean, median, stdev
 from typing import TypeVar
 
 _Case = TypeVar("_Case")
+_Result = TypeVar("_Result")
 
 
-def interleave(cases: Sequence[_Case], rounds: int) -> Iterator[tuple[_Case, bool]]:
-    """Yield each case for each round, and whether it counts. With several rounds, a warm-up comes first.
+def run_interleaved(
+    bursts: Mapping[_Case, Callable[[], _Result]], rounds: int
+) -> dict[_Case, list[_Result]]:
+    """Run each node's burst `rounds` times after a warm-up, alternating between the nodes. Return the results.
 
-    Every second round goes backwards, so that a growing chain or a drifting machine favours no case.
+    Every other round runs backwards, so that a steady change of the machine's speed favours nobody. That
+    speed can double within seconds, so bursts should be short.
     """
-    if rounds > 1:
-        yield cases[0], False
-    for number in range(rounds):
-        yield from ((case, True) for case in cases[:: -1 if number % 2 else 1])
+    found: dict[_Case, list[_Result]] = {key: [] for key in bursts}
+    for number in range(1 + rounds):
+        for key in list(bursts)[:: -1 if number % 2 else 1]:
+            found[key].append(bursts[key]())
+    return {key: own[1:] for key, own in found.items()}
 
 
 def middle(rounds: Sequence[_Case], key: Callable[[_Case], float]) -> _Case:

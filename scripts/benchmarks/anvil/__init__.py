@@ -1,4 +1,4 @@
-"""Compares a cluster with anvil, foundry's development node in Rust, and with a cluster of another commit.
+"""Compares single requests on a cluster with anvil, foundry's development node in Rust, and with another commit.
 
 program      installs and runs anvil
 loads        the loads that all nodes get, and the clients that send them

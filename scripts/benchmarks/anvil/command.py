@@ -12,18 +12,13 @@ import click
 from benchmarks.anvil.loads import CHOICES, BurstSizes, Load, chosen_loads
 from benchmarks.anvil.program import find_anvil, install_anvil, running_anvil
 from benchmarks.baseline import checked_out
-from benchmarks.bursts import run_interleaved
-from benchmarks.cpu_time import peak_memory_kib
 from benchmarks.local_cluster import Node, running_cluster
 from benchmarks.options import count_option, shards_option, slaves_option
 from benchmarks.reads import Served
 from benchmarks.results import Results, benchmark, console
-from benchmarks.rounds import ratio, summary
+from benchmarks.rounds import ratio, run_interleaved, summary
 from cluster.commands.loadtest.options import (
-    TRANSACTIONS_MAX,
-    backlog_option,
     number_option,
-    timeout_option,
 )
 
 OURS, BASELINE, ANVIL = "ours", "baseline", "theirs"
@@ -36,16 +31,8 @@ Rounds = Mapping[str, Sequence[Served]]
 
 @benchmark("against-anvil")
 @count_option("--rounds", 8, "bursts of each load that are measured, after one that warms up")
-@count_option(
-    "--transactions",
-    3_000,
-    "plain writes in a burst; a fifth without batches",
-    1,
-    TRANSACTIONS_MAX,
-)
 @count_option("--questions", 3_000, "queries in a burst; a fifth without batches", 100)
 @count_option("--singles", 200, "requests in a lone client's burst; a tenth for one wallet")
-@count_option("--uses", 1_000, "transactions in an application's burst", 1, TRANSACTIONS_MAX)
 @number_option("--scale", 1, "Make every burst this many times as large.", 1, 100)
 @shards_option()
 @slaves_option
@@ -57,10 +44,8 @@ Rounds = Mapping[str, Sequence[Served]]
     "--only",
     multiple=True,
     type=click.Choice(CHOICES),
-    help="Run only this load, or all plain writes, reads or lone clients. Can be repeated.",
+    help="Run only this load, or all reads or lone clients. Can be repeated.",
 )
-@backlog_option(4_000)
-@timeout_option
 def against_anvil(
     results: Results,
     rounds: int,
@@ -72,21 +57,18 @@ def against_anvil(
     only: tuple[str, ...],
     **given: Any,
 ) -> None:
-    """Compare a cluster with anvil, foundry's development node in Rust.
+    """Compare what single requests cost on a cluster and on anvil, foundry's development node in Rust.
 
-    The nodes stay up, and get short bursts in turn: plain writes and reads, lone clients, and applications. These
-    are one token, and swaps on Uniswap v2 and v3; v2-spread has its contracts on four shards, v2-pairs
-    has eight pairs, too, and router has 32 pairs without a common token. --backlog and --timeout-s are for the
-    applications. npm installs anvil and Uniswap's contracts if they are missing.
+    The nodes stay up, and get short bursts in turn: reads of many clients, and the requests of lone ones. npm
+    installs anvil if it is missing. The benchmark growth compares rates of transactions.
 
     A figure is the median of the rounds, with their range. A ratio is the geometric mean of the rounds' ratios, with
     its standard error.
     """
     program = None if alone else find_anvil() or install_anvil()
     sizes = BurstSizes(*(scale * given.pop(name) for name in BurstSizes._fields))
-    loads = list(chosen_loads(only, sizes, given))
+    loads = list(chosen_loads(only, sizes))
     title = f"{shards} shards on {slaves} slaves"
-    measured, peaks_mib = {}, {}
     with ExitStack() as stack:
         code = stack.enter_context(checked_out(baseline)) if baseline else None
         nodes: dict[str, Node] = {OURS: stack.enter_context(running_cluster(shards, slaves))}
@@ -95,15 +77,12 @@ def against_anvil(
         if program:
             nodes[ANVIL] = stack.enter_context(running_anvil(program))
             title += f", and {nodes[ANVIL].call('web3_clientVersion')}"
-        for load in loads:
-            measured[load] = _measure(results, nodes, rounds, load)
-            peaks_mib[load] = peak_memory_kib(nodes[OURS].pid) / 1_024
+        measured = {load: _measure(results, nodes, rounds, load) for load in loads}
     title += f", {rounds} round{'s' * (rounds > 1)}"
     _show(results, f"CPU µs each: {title}", measured, partial(costs, baseline=baseline))
     _show(results, f"rates: {title}", measured, rates)
     if wallets := {load: runs for load, runs in measured.items() if load.waits_for_blocks}:
         _show(results, "time to a receipt, median ms", wallets, partial(waits, baseline=baseline))
-    _show_bursts(results, measured, peaks_mib)
 
 
 def _measure(results: Results, nodes: Mapping[str, Node], rounds: int, load: Load) -> Rounds:
@@ -117,17 +96,6 @@ def _measure(results: Results, nodes: Mapping[str, Node], rounds: int, load: Loa
     saved = {"load": load.name, "batch": load.batch, **runs}
     results.saved.setdefault("against-anvil", []).append(saved)
     return runs
-
-
-def _show_bursts(
-    results: Results, measured: Mapping[Load, Rounds], peaks_mib: Mapping[Load, float]
-) -> None:
-    rows = []
-    for load, runs in measured.items():
-        seconds = summary((load.size / burst.per_s for burst in runs[OURS]), 2)
-        rows.append((load.name, load.batch, load.size, seconds, peaks_mib[load]))
-    headings = "load", "in a request", "in a burst", "seconds", "peak memory so far, MiB"
-    results.show("bursts on QuarkParsec", headings, rows)
 
 
 def _show(

@@ -5,47 +5,35 @@ from __future__ import annotations
 import asyncio
 import random
 import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import cache, partial
-from itertools import chain, product
-from typing import Any, Final, NamedTuple
+from itertools import chain, islice, product
+from typing import Final, NamedTuple
 
-from benchmarks.anvil.program import Anvil
-from benchmarks.bursts import Bursts
-from benchmarks.cpu_time import US_PER_S, cpu_meter, cpu_us
+from rich.progress import Progress
+
+from benchmarks.cpu_time import US_PER_S, cpu_meter
 from benchmarks.local_cluster import Node
 from benchmarks.reads import IN_FLIGHT, Holders, Inquiry, Served, ask_many, create_holders
-from benchmarks.results import console
-from benchmarks.workloads.applications import APPLICATIONS, Application
-from benchmarks.workloads.uniswap import Uniswap
-from benchmarks.workloads.uniswap_code import install_uniswap
 from cluster.access.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
-from cluster.commands.loadtest.payments import TokenTransfers
+from cluster.commands.loadtest.payments import Transfers
+from cluster.commands.loadtest.preparation import LoadPlan, fetch_chain_info, prepare
 from cluster.commands.loadtest.report import measure_latency
 from cluster.commands.loadtest.session import failed_transactions
 from cluster.commands.loadtest.signing import Signed
-from cluster.commands.loadtest.workload import Stream, Workload
+from cluster.commands.loadtest.workload import Stream
 from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Rejected
+from quarkparsec.types import Recipient
 
 SEND: Final = "eth_sendRawTransaction"
 SEND_AND_WAIT: Final = "eth_sendRawTransactionSync"
 
-ANVIL_RECEIPTS: Final = 20
-"""The receipts that are checked after each burst. anvil needs minutes for all those of large blocks."""
-BACKLOG: Final = 15_000
-"""Plain writes that may wait for a block. With a block each second, fewer would limit anvil's rate."""
 SENDERS: Final = 100
 BATCHES: Final = {1: 5, CALLS_PER_BATCH: 1}
 """The calls in a request, and by what a burst is divided so that it stays short."""
-WRITES: Final = {
-    "payment": APPLICATIONS["payment"],
-    "tokens": Application("ERC-20, a token for each shard", TokenTransfers()),
-}
-"""The plain writes, which are sent singly and in batches."""
-USES: Final = {key: use for key, use in APPLICATIONS.items() if key not in WRITES}
 LONE_WRITES: Final = {
     "single": ("one client's payments", SEND, 1, 1),
     "wallet": ("a wallet that waits for receipts", SEND_AND_WAIT, 1, 10),
@@ -53,7 +41,7 @@ LONE_WRITES: Final = {
 }
 """The title, the method, the number of clients, and by what a burst is divided."""
 LONE_READS: Final = {"balance": Inquiry.BALANCE, "call": Inquiry.CALL}
-CHOICES: Final = ("writes", "reads", "lone", *WRITES, *LONE_WRITES, *LONE_READS, *USES)
+CHOICES: Final = ("reads", "lone", *LONE_WRITES, *LONE_READS)
 
 Burst = Callable[[], Served]
 
@@ -61,10 +49,8 @@ Burst = Callable[[], Served]
 class BurstSizes(NamedTuple):
     """The transactions or queries in a burst, by the options' names."""
 
-    transactions: int
     questions: int
     singles: int
-    uses: int
 
 
 class Load(NamedTuple):
@@ -81,15 +67,9 @@ class Load(NamedTuple):
     """Whether each request waits for a block. That leaves anvil out, since only its block time would be measured."""
 
 
-def chosen_loads(
-    only: Sequence[str], sizes: BurstSizes, plan: Mapping[str, Any]
-) -> Iterator[Load]:
-    """Yield the loads that `only` names, or all. `plan` is for the applications. Raises Unavailable."""
+def chosen_loads(only: Sequence[str], sizes: BurstSizes) -> Iterator[Load]:
+    """Yield the loads that `only` names, or all."""
     chosen = set(only or CHOICES)
-    for (key, (name, workload)), batch in product(WRITES.items(), BATCHES):
-        if chosen & {key, "writes"}:
-            writing = partial(_prepare_writes, workload, {"batch": batch, "backlog": BACKLOG})
-            yield Load(name, batch, max(1, sizes.transactions // BATCHES[batch]), writing)
     if "reads" in chosen:
         for is_new, query, batch in product((False, True), Inquiry, BATCHES):
             name = f"{query}, never the same" if is_new else query
@@ -103,42 +83,28 @@ def chosen_loads(
         if chosen & {key, "lone"}:
             name = f"one client's {query}, never the same"
             yield Load(name, 1, sizes.singles, partial(_prepare_reads, query, True, 1, 1))
-    for name, workload in _applications(only):
-        using = partial(_prepare_writes, workload, {"senders": SENDERS, **plan})
-        yield Load(name, CALLS_PER_BATCH, sizes.uses, using)
-
-
-def _applications(only: Sequence[str]) -> list[Application]:
-    """Return the chosen applications, and install their contracts. Raises Unavailable if one in `only` can't run."""
-    chosen = [use for name, use in USES.items() if not only or name in only]
-    without_swaps = [use for use in chosen if not isinstance(use.workload, Uniswap)]
-    try:
-        if chosen != without_swaps:
-            install_uniswap()
-    except Unavailable as error:
-        if only:
-            raise
-        console.print(f"{error}\nSo the swaps are left out.", style="yellow", markup=False)
-        return without_swaps
-    return chosen
-
-
-def _prepare_writes(
-    workload: Workload, plan: Mapping[str, Any], node: Node, size: int, times: int
-) -> Burst:
-    sampled = ANVIL_RECEIPTS if isinstance(node, Anvil) else None
-    bursts = Bursts(node, workload, size * times, sampled_receipts=sampled, **plan)
-
-    def burst() -> Served:
-        report = bursts.send(size)
-        return Served(report.committed_per_s, cpu_us(report), report.waits)
-
-    return burst
 
 
 def _prepare_payments(method: str, clients: int, node: Node, size: int, times: int) -> Burst:
-    bursts = Bursts(node, APPLICATIONS["payment"].workload, size * times, senders=SENDERS)
-    return lambda: node.run(send_singly, node, bursts.take(size), method, clients)
+    """Sign all payments, and return a function that sends the next `size` of them."""
+    plan = LoadPlan(node.url, size * times, Transfers(), senders=SENDERS, probes=0)
+    load = node.run(prepare, plan, node.run(fetch_chain_info, node.payers), Progress(disable=True))
+    # By nonce and then by address, so that even a small burst has senders of all shards.
+    unsent = iter(
+        sorted(
+            (nonce, stream.sender, signed)
+            for stream in load.streams
+            for nonce, signed in enumerate(stream.transactions)
+        )
+    )
+
+    def burst() -> Served:
+        streams: dict[Recipient, Stream] = {}
+        for _, sender, signed in islice(unsent, size):
+            streams.setdefault(sender, Stream(sender, [])).transactions.append(signed)
+        return node.run(send_singly, node, list(streams.values()), method, clients)
+
+    return burst
 
 
 def _prepare_reads(

@@ -2,20 +2,18 @@
 
 from __future__ import annotations
 
-import asyncio
 import shutil
 import sys
-from collections.abc import AsyncIterator, Iterator, Mapping
-from contextlib import asynccontextmanager, contextmanager, suppress
+from collections.abc import Iterator, Mapping
+from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
 from typing import Any, Final
 
 import orjson
 
-from benchmarks.local_cluster import HOST, Node, connect, free_port, running, scratch_folder
+from benchmarks.local_cluster import HOST, Node, free_port, running, scratch_folder
 from benchmarks.npm import run_npm
-from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.command import funded_wallets
 from quarkparsec.errors import Unavailable
 
@@ -29,32 +27,6 @@ BLOCK_TIME_MIN_S: Final = 0.25
 """About what a busy cluster's epochs take, however short they may be. Each block costs anvil time."""
 _KEPT: Final = ("balance", "nonce", "code", "storage")
 """The fields of an account that say nothing about shards."""
-QUIET_S: Final = 0.05
-"""After this long without a new transaction, anvil is told to mine. A short burst would otherwise mostly wait."""
-
-
-class Anvil(Node):
-    """A running anvil, which also makes a block when its client has stopped sending."""
-
-    @asynccontextmanager
-    async def _client(self) -> AsyncIterator[RpcClient]:
-        async with connect(self.url) as client:
-            mining = asyncio.create_task(_mine_when_quiet(client))
-            try:
-                yield client
-            finally:
-                mining.cancel()
-                with suppress(asyncio.CancelledError):
-                    await mining
-
-
-async def _mine_when_quiet(client: RpcClient) -> None:
-    waiting = 0
-    while True:
-        await asyncio.sleep(QUIET_S)
-        before, waiting = waiting, int((await client.call("txpool_status"))["pending"], 16)
-        if waiting and waiting == before:
-            await client.call("evm_mine")
 
 
 @contextmanager
@@ -71,7 +43,7 @@ def running_anvil(program: Path, genesis: bytes | None = None) -> Iterator[Node]
         cache = "--cache-path", folder / "cache"
         command = [program, "--host", HOST, "--port", port, *OPTIONS, *cache, *chain]
         with running("anvil", command) as (pid, wait_until):
-            anvil = Anvil(f"http://{HOST}:{port}", pid, funded_wallets())
+            anvil = Node(f"http://{HOST}:{port}", pid, funded_wallets())
             wait_until(partial(anvil.call, "eth_chainId"))
             yield anvil
 

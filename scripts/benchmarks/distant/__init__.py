@@ -2,6 +2,5 @@
 
 namespaces  a network whose links can be cut or delayed; tests use it, too
 delay       the program that holds packets back
-command     sets the hosts up, and sends the loads
-handover    times a handover from one machine to three hosts
+hosts       starts a cluster on them
 """

@@ -22,6 +22,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any, Final, Self
 
+from benchmarks.janitor import namespace_prefix
 from quarkparsec.errors import Unavailable
 
 CLIENT: Final = 100
@@ -46,7 +47,7 @@ class Network:
     """Hosts with the numbers 1 to `count`, as a context. Raises Unavailable where namespaces aren't allowed."""
 
     def __init__(self, count: int) -> None:
-        self._prefix: Final = f"qp-{secrets.token_hex(4)}-"
+        self._prefix: Final = f"{namespace_prefix()}{secrets.token_hex(4)}-"
         self.hosts: Final = range(1, count + 1)
         self._home: Final = os.open("/proc/thread-self/ns/net", os.O_RDONLY)
         self._started: Final[list[subprocess.Popen[bytes]]] = []

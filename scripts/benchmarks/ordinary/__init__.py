@@ -7,6 +7,7 @@ allocation  the accounts and contracts of a best case's genesis file
 dapps       the transactions of the dapps, whose own contracts are in dapps.sol
 deployed    a dapp on a chain of `new-genesis`
 keys        the users' real keys
-flood       keeps a backlog on a node, and counts what it commits
-real_run    a flood on a new cluster of real processes, or on anvil
+abi         encodes calls
+uniswap     Uniswap's code, and the calls of its router
+safes       the code and the calls of Safes
 """

@@ -8,9 +8,8 @@ from typing import Any, Final
 
 import orjson
 
-from benchmarks.workloads.deploying import words
-from benchmarks.workloads.uniswap import HOLDING, LIQUIDITY, UNLIMITED
-from benchmarks.workloads.uniswap_code import creation_code, deployed_v2
+from benchmarks.ordinary.abi import words
+from benchmarks.ordinary.uniswap import HOLDING, LIQUIDITY, UNLIMITED, creation_code, deployed_v2
 from cluster.commands.loadtest.token import CREATION_CODE
 from cluster.configuration.genesis_file import DEVNET
 from quarkparsec.codec.quantities import data

@@ -2,7 +2,8 @@
 
 So the node chooses every contract's shard. The addresses are computed, and the same transactions suit any node.
 
-In a spread variant, an access list spreads the tokens, the collection or the book. Pairs and Safes stay whole.
+In a spread variant, an access list spreads the tokens, and any other contract that all users share.
+Pairs, routers and Safes stay whole.
 """
 
 from __future__ import annotations
@@ -13,19 +14,19 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import ClassVar, Final
 
+from benchmarks.ordinary import safes
+from benchmarks.ordinary.abi import calldata, words
 from benchmarks.ordinary.allocation import CHAIN
-from benchmarks.solidity import compiled
-from benchmarks.workloads import safes
-from benchmarks.workloads.deploying import CREATION_GAS, calldata, words
-from benchmarks.workloads.uniswap import (
+from benchmarks.ordinary.uniswap import (
     AMOUNT,
     HOLDING,
     LIQUIDITY,
     LIQUIDITY_GAS,
     adding_liquidity,
+    creation_code,
     swap_along,
 )
-from benchmarks.workloads.uniswap_code import creation_code
+from benchmarks.solidity import compiled
 from cluster.commands.loadtest.signing import CREATION, wallets
 from cluster.commands.loadtest.token import transfer_call
 from cluster.commands.loadtest.workload import Action, chunks
@@ -47,11 +48,13 @@ REGULARS: Final = 2_000
 MERCHANTS, MERCHANTS_SHARE = 5, 1 / 3
 PAIRS: Final = 32
 RELAYED_HOLDERS: Final = 3_000
-MARKETS, RESERVES, LISTINGS = 32, 4, 4_000
+MARKETS, RESERVES, LISTINGS, SELLERS = 32, 4, 4_000, 500
 
 HOLDERS_PER_CALL, GAS_PER_HOLDER = 200, 55_000
 """Together, they stay below the gas that a transaction may have."""
-TOKEN_GAS, PAIR_GAS = 1_200_000, 3_000_000
+HOLDERS_PER_STAGE: Final = 50 * HOLDERS_PER_CALL
+"""The deployer's waiting transactions for so many holders fit a txpool."""
+TOKEN_GAS, PAIR_GAS, CREATION_GAS = 1_200_000, 3_000_000, 6_500_000
 
 
 class Dapp(ABC):
@@ -157,6 +160,26 @@ class Coin(Dapp):
 
     def action(self, user: int) -> Action:
         return Action(self._coin, 90_000, call=self._transfer(self._users))
+
+
+class WidelyHeld(Coin):
+    """The stablecoin has so many holders that its state fits no cache. Any of them is as likely to be paid."""
+
+    holders: ClassVar[int] = 1_000_000
+
+    def _deploy(self) -> None:
+        others = range(self.holders - len(self._users))
+        self._holders = [
+            *self._users,
+            *(Recipient(self._random.randbytes(RECIPIENT_BYTES)) for _ in others),
+        ]
+        self._coin = self._create_coin()
+        for some in chunks(self._holders, HOLDERS_PER_STAGE):
+            self._issue(self._coin, some)
+            self._wait()
+
+    def _payee(self, holders: Sequence[Recipient]) -> Recipient:
+        return self._random.choice(self._holders)
 
 
 class Shops(Coin):
@@ -272,7 +295,9 @@ class Swaps(Dapp):
             self._issue(token, own, self._router)
         self._wait()
         for token in others:
-            self._send(self._router, LIQUIDITY_GAS, adding_liquidity(common, token, DEPLOYER))
+            self._send(
+                self._router, LIQUIDITY_GAS, adding_liquidity(common, token, DEPLOYER.recipient)
+            )
 
     def action(self, user: int) -> Action:
         path = self._paths[user]
@@ -300,6 +325,55 @@ class Hops(Swaps):
     def _path(self, common: Recipient, others: Sequence[Recipient]) -> Sequence[Recipient]:
         sold, bought = self._random.sample(others, 2)
         return sold, common, bought
+
+
+class SwapsV4(Dapp):
+    """Users swap on Uniswap v4, through its test router. One manager has all pools, which share one token."""
+
+    _KEY: Final = "(address,address,uint24,int24,address)"
+    _FEE_SPACING_HOOKS: Final = 3_000, 60, 0
+    _PRICE_OF_ONE: Final = 2**96
+
+    def _deploy(self) -> None:
+        manager = self._create(creation_code("v4-core", "PoolManager"), 0, may_spread=True)
+        common, *others = (self._create_token() for _ in range(1 + PAIRS))
+        self._wait()
+        self._router, provider = (
+            self._create(creation_code("v4-core", name), manager)
+            for name in ("PoolSwapTest", "PoolModifyLiquidityTest")
+        )
+        pools = [sorted((common, token)) for token in others]
+        self._trades = [
+            (self._random.choice(pools), self._random.randrange(2)) for _ in self._users
+        ]
+        """For each user, the two tokens of its pool, and the index of the one that it sells."""
+        sellers: dict[Recipient, list[Recipient]] = {token: [] for token in (common, *others)}
+        for user, (pool, sold) in zip(self._users, self._trades, strict=True):
+            sellers[pool[sold]].append(user)
+        for token, own in sellers.items():
+            self._issue(token, [DEPLOYER.recipient], provider, PAIRS * LIQUIDITY)
+            self._issue(token, own, self._router)
+        keys: list[tuple[int | bytes, ...]] = [(*pool, *self._FEE_SPACING_HOOKS) for pool in pools]
+        for key in keys:
+            call = calldata(f"initialize({self._KEY},uint160)", *key, self._PRICE_OF_ONE)
+            self._send(manager, LIQUIDITY_GAS, call)
+        self._wait()
+        for key in keys:
+            signature = f"modifyLiquidity({self._KEY},(int24,int24,int256,bytes32),bytes)"
+            position, no_bytes = (-6_000, 6_000, LIQUIDITY, 0), (10 * 32, 0)
+            self._send(provider, LIQUIDITY_GAS, calldata(signature, *key, *position, *no_bytes))
+
+    def action(self, user: int) -> Action:
+        pool, sold = self._trades[user]
+        price_limit = self._PRICE_OF_ONE * 2 if sold else self._PRICE_OF_ONE // 2
+        swap, settings, no_bytes = (
+            (1 - sold, -self._varied(AMOUNT), price_limit),
+            (0, 0),
+            (11 * 32, 0),
+        )
+        signature = f"swap({self._KEY},(bool,int256,uint160),(bool,bool),bytes)"
+        call = calldata(signature, *pool, *self._FEE_SPACING_HOOKS, *swap, *settings, *no_bytes)
+        return Action(self._router, 250_000, call=call)
 
 
 class Mint(Dapp):
@@ -377,3 +451,32 @@ class Market(Dapp):
     def action(self, user: int) -> Action:
         item = self._random.randrange(LISTINGS)
         return Action(self._market, 110_000, self._prices[item], calldata("buy(uint256)", item))
+
+
+class Offers(Dapp):
+    """Users take sellers' signed offers. They pay a token for an ERC-1155 item, and a treasury gets a fee."""
+
+    def _deploy(self) -> None:
+        own = wallets(b"sellers")
+        self._sellers = [next(own) for _ in range(SELLERS)]
+        self._signers = [signer_of(seller.private_key) for seller in self._sellers]
+        self._items = self._create(compiled(SOURCE)["Items"], may_spread=True)
+        self._money = self._create_token()
+        self._market = self._create(compiled(SOURCE)["Offers"], may_spread=True)
+        self._wait()
+        self._issue(self._items, [seller.recipient for seller in self._sellers], self._market)
+        self._issue(self._money, self._users, self._market)
+
+    def action(self, user: int) -> Action:
+        seller, salt = self._random.randrange(SELLERS), self._random.randbytes(32)
+        offer = (
+            self._items,
+            self._money,
+            self._sellers[seller].recipient,
+            self._varied(AMOUNT),
+            salt,
+        )
+        made = self._signers[seller](keccak(words(self._market, *offer, 0)))
+        signature = "take(address,address,address,uint256,bytes32,uint8,bytes32,bytes32)"
+        call = calldata(signature, *offer, 27 + made[64], made[:32], made[32:64])
+        return Action(self._market, 220_000, call=call)

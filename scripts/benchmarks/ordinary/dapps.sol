@@ -3,6 +3,7 @@
 pragma solidity ^0.8.24;
 
 import {ERC1967Proxy} from "package/proxy/ERC1967/ERC1967Proxy.sol";
+import {ERC1155, IERC1155} from "package/token/ERC1155/ERC1155.sol";
 import {ERC20, IERC20} from "package/token/ERC20/ERC20.sol";
 import {ERC4626} from "package/token/ERC20/extensions/ERC4626.sol";
 import {ERC721} from "package/token/ERC721/ERC721.sol";
@@ -183,5 +184,43 @@ contract Market {
         (bool isPaid,) = listing.seller.call{value: msg.value}("");
         require(isPaid);
         emit Bought(item, msg.sender);
+    }
+}
+
+/// The goods of `Offers`. All are copies of item 0.
+contract Items is ERC1155("") {
+    address private immutable issuer = msg.sender;
+
+    function issue(uint256 amount, address operator, address[] calldata holders) external {
+        require(msg.sender == issuer);
+        for (uint256 i; i < holders.length; i++) {
+            _mint(holders[i], 0, amount, "");
+            _setApprovalForAll(holders[i], operator, true);
+        }
+    }
+}
+
+/// Sellers sign offers off the chain, and buyers take them. A fortieth of each price goes to a treasury.
+contract Offers {
+    address constant TREASURY = address(bytes20(keccak256("treasury")));
+
+    mapping(bytes32 => bool) public isTaken;
+    /// A seller withdraws all its offers by raising its generation.
+    mapping(address => uint256) public generation;
+
+    event Sold(bytes32 offer, address indexed seller, address indexed buyer);
+
+    function withdrawAll() external { generation[msg.sender]++; }
+
+    function take(IERC1155 items, IERC20 money, address seller, uint256 price, bytes32 salt, uint8 v, bytes32 r, bytes32 s)
+        external
+    {
+        bytes32 offer = keccak256(abi.encode(this, items, money, seller, price, salt, generation[seller]));
+        require(!isTaken[offer] && ecrecover(offer, v, r, s) == seller);
+        isTaken[offer] = true;
+        items.safeTransferFrom(seller, msg.sender, 0, 1, "");
+        require(money.transferFrom(msg.sender, seller, price - price / 40));
+        require(money.transferFrom(msg.sender, TREASURY, price / 40));
+        emit Sold(offer, seller, msg.sender);
     }
 }

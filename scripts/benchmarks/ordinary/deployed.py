@@ -2,25 +2,25 @@
 
 from __future__ import annotations
 
-import io
 import itertools
+import subprocess
 from collections.abc import Sequence
-from contextlib import redirect_stderr, redirect_stdout
+from pathlib import Path
 from typing import Final
 
 import orjson
 
-from benchmarks.local_cluster import scratch_folder
+from benchmarks.local_cluster import command_from, scratch_folder
 from benchmarks.ordinary.allocation import CHAIN, FUNDED
 from benchmarks.ordinary.dapps import DEPLOYER, Dapp
 from benchmarks.ordinary.loads import FEE_CAP, TIP, Load, Order, Traffic
+from cluster import ROOT
 from cluster.access.rpc_client import RpcClient
-from cluster.commands import new_genesis
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
 from cluster.commands.loadtest.workload import CommonFields, Fees, unsigned
 from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import Recipient
 
 _COMMON: Final = CommonFields(CHAIN["chain_id"], Fees(TIP, FEE_CAP))
@@ -43,20 +43,24 @@ class DeployedTraffic:
         self._options: Final = {"--min-epoch-ms": min_epoch_ms, "--gas-limit": gas_limit}
         self._made = 0
 
-    @property
-    def has_repeated(self) -> bool:
-        """Whether any user has sent a second transaction."""
-        return self._made > len(self.users)
+    def genesis(self, shards: int, code: Path = ROOT) -> bytes:
+        """Return the genesis file. The command in the folder `code` writes it, and so chooses the defaults.
 
-    def genesis(self, shards: int) -> bytes:
-        """Return the genesis file. The command itself writes it, so it follows every change of the defaults."""
+        Raises InvalidInput if it refuses an option.
+        """
         words = [f"--chain-id={CHAIN['chain_id']}", f"--producer={CHAIN['producer']}"]
         words += [f"--shards={shards}", f"--fund={data(DEPLOYER.recipient)}=1000000"]
         words += [f"{name}={value}" for name, value in self._options.items() if value is not None]
-        said = io.StringIO()
-        with scratch_folder() as folder, redirect_stdout(said), redirect_stderr(said):
+        with scratch_folder() as folder:
             path = folder / "genesis.json"
-            new_genesis.main([*words, f"--output={path}"], standalone_mode=False)
+            command = [
+                *command_from(code, "cluster.commands.new_genesis"),
+                *words,
+                f"--output={path}",
+            ]
+            done = subprocess.run(command, capture_output=True, text=True)
+            if done.returncode:
+                raise InvalidInput(f"new-genesis has failed: {done.stderr.strip()}")
             fields = orjson.loads(path.read_bytes())
         fields["alloc"] |= {data(user): FUNDED for user in self.users}
         return orjson.dumps(fields)

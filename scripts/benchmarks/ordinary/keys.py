@@ -28,6 +28,10 @@ def sign_orders(orders: Sequence[Order]) -> list[Signed]:
     return _map(_sign, orders)
 
 
+def wallet_of(user: int) -> Wallet:
+    return Wallet(_key_of(user))
+
+
 def _key_of(user: int) -> bytes:
     return keccak(user.to_bytes(32))
 
@@ -37,7 +41,7 @@ def _address_of(user: int) -> Recipient:
 
 
 def _sign(order: Order) -> Signed:
-    return Wallet(_key_of(order.user)).sign(order.unsigned)
+    return wallet_of(order.user).sign(order.unsigned)
 
 
 def _map(work: Callable[[_Given], _Made], items: Sequence[_Given]) -> list[_Made]:

@@ -13,15 +13,16 @@ from __future__ import annotations
 
 import random
 from collections import Counter
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from enum import Enum, auto
-from itertools import islice
+from pathlib import Path
 from typing import Final, NamedTuple
 
 from benchmarks.ordinary import dapps
 from benchmarks.ordinary.allocation import CHAIN, Allocation
 from benchmarks.ordinary.dapps import PAYMENT, PAYMENT_GAS, SWAP_GAS
-from benchmarks.workloads.uniswap import AMOUNT, swap_on_v2
+from benchmarks.ordinary.uniswap import AMOUNT, swap_along
+from cluster import ROOT
 from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.signing import DynamicFeeTransaction
 from cluster.commands.loadtest.token import TRANSFER_GAS, transfer_call
@@ -30,8 +31,6 @@ from quarkparsec.types import Recipient
 CONTRACTS_PER_SHARD: Final = 4
 """The tokens or pairs of a kind that has many."""
 TIP, FEE_CAP = 10**6, 10**11
-USUAL_PACE_MS: Final = 500
-"""A dapp's `backlog` is for this pace. `new-genesis` gives quicker blocks less gas, but at least half as much."""
 
 
 class Kind(Enum):
@@ -47,56 +46,29 @@ class Kind(Enum):
     DAPP = auto()
 
 
-_GAS_USED_MIN: Final = {
-    Kind.PAYMENT: PAYMENT_GAS,
-    **dict.fromkeys((Kind.SPREAD_TOKEN, Kind.PLAIN_TOKEN, Kind.MANY_TOKENS), 50_000),
-    **dict.fromkeys((Kind.SEPARATE_PAIRS, Kind.WETH_PAIRS, Kind.HOT_PAIR), 100_000),
-}
-
-
 class Load(NamedTuple):
     """A dapp, or a mixture of kinds."""
 
     title: str
     shares: Mapping[Kind, float]
     backlog: int
-    """The transactions without a block that keep one shard busy."""
+    """About the transactions of a shard's full block."""
     is_weth_spread: bool = True
     dapp: type[dapps.Dapp] | None = None
     """The dapp to deploy, or None for a best case."""
     whole: str | None = None
     """For a dapp's spread variant, the name of the load that spreads nothing."""
+    users: int | None = None
+    """The accounts that send, if they aren't as many as the backlog."""
 
-    @property
-    def label(self) -> str:
-        """The title, for a place where dapps and best cases stand together."""
-        return self.title if self.dapp else f"{self.title} (best case)"
+    def backlog_for(self, shards: int) -> int:
+        """Return the backlog that keeps a cluster busy.
 
-    def backlog_for(self, shards: int, min_epoch_ms: int | None = None) -> int:
-        """Return the backlog of a whole cluster.
-
-        A dapp's `backlog` is about one full block. A busy cluster begins an epoch before its clients have replaced
-        the last block, so it commits at most half of its backlog in each. So up to four shards get two blocks each.
-        Larger clusters get fewer, because they gain less, and the model's time grows with the backlog. On 16 shards,
-        that allows fourteen times the rate of one.
+        A busy cluster begins an epoch before its clients have replaced the last block, so it commits at most half of
+        its backlog in each. So every shard gets two blocks, and the cluster two more.
         """
-        if not self.dapp:
-            return self.backlog * shards
-        blocks = max(min(2 * shards + 1, shards + 4), 7 * shards // 4)
-        gas_share = 1 if min_epoch_ms is None else min(1, max(1 / 2, min_epoch_ms / USUAL_PACE_MS))
-        wanted = round(self.backlog * blocks * gas_share)
-        return min(wanted, self.dapp.backlog_max or wanted)
-
-    def users_for(self, epochs: int, backlog: int) -> int:
-        """Return the users for each shard. In a best case, nobody sends twice in `epochs` epochs, however fast.
-
-        A dapp's users come back, but have about one transaction waiting.
-        """
-        if self.dapp:
-            return backlog
-        gas = sum(_GAS_USED_MIN[kind] * share for kind, share in self.shares.items())
-        in_a_block = min(backlog, int(int(CHAIN["gas_limit"], 16) / gas))
-        return backlog + (epochs + 1) * in_a_block
+        wanted = self.backlog * (2 * shards + 2)
+        return min(wanted, (self.dapp and self.dapp.backlog_max) or wanted)
 
 
 def _deployed(title: str, dapp: type[dapps.Dapp], backlog: int, kind: Kind = Kind.DAPP) -> Load:
@@ -121,14 +93,22 @@ _DAPPS: Final = {
     "lending": _deployed("supplies and loans in one lending pool", dapps.Lending, 750),
     "market": _deployed("purchases in one marketplace", dapps.Market, 950),
     "factory": _deployed("creations of Safes by one factory", dapps.Factory, 270),
+    "v4": _deployed("Uniswap v4 swaps on pools of one manager", dapps.SwapsV4, 650),
+    "offers": _deployed("a marketplace of signed offers", dapps.Offers, 650),
 }
 _SPREAD: Final = {
     f"{name}-spread": _DAPPS[name]._replace(title=f"{_DAPPS[name].title}, spread", whole=name)
-    for name in ("coin", "shops", "safes", "relayers", "swaps", "mint", "fee", "payroll", "book")
+    for name in (
+        *("coin", "shops", "safes", "relayers", "swaps", "mint", "fee", "payroll", "book"),
+        *("pool", "v4", "offers"),
+    )
 }
 LOADS: Final = {
     **_DAPPS,
     **_SPREAD,
+    "coin-million": _deployed(
+        "the stablecoin among a million holders", dapps.WidelyHeld, 1_100
+    )._replace(users=100_000),
     "pay": Load("payments", {Kind.PAYMENT: 1}, 2_900),
     "token": Load("transfers of one spread ERC-20 token", {Kind.SPREAD_TOKEN: 1}, 900),
     "plain-token": Load("transfers of one plain ERC-20 token", {Kind.PLAIN_TOKEN: 1}, 300),
@@ -171,12 +151,8 @@ class Traffic:
             markets = self._add_contracts(kind)
             self._tokens.extend(self._equip(users[user], markets) for user in self._numbers[kind])
 
-    @property
-    def has_repeated(self) -> bool:
-        """Whether any user has sent a second transaction."""
-        return any(self._made[kind] > len(numbers) for kind, numbers in self._numbers.items())
-
-    def genesis(self, shards: int) -> bytes:
+    def genesis(self, shards: int, code: Path = ROOT) -> bytes:
+        """Return the genesis file, which is the devnet's with other accounts, whatever `code` will run it."""
         return self.allocation.genesis(shards)
 
     async def set_up(self, client: RpcClient) -> None:
@@ -192,14 +168,9 @@ class Traffic:
         fields = CHAIN["chain_id"], nonce, TIP, FEE_CAP, *self._action(user)
         return Order(user, kind, DynamicFeeTransaction(*fields))
 
-    def once_each(self) -> Iterator[Order]:
-        """Yield the next transactions, until a user would have to send a second one."""
-        while (order := self.next()).unsigned.nonce == 0:
-            yield order
-
     def orders(self, count: int) -> list[Order]:
-        """Return the next `count` transactions, or fewer if a user would have to send a second one."""
-        return list(islice(self.once_each(), count))
+        """Return the next `count` transactions."""
+        return [self.next() for _ in range(count)]
 
     def _action(self, user: int) -> tuple[int, bytes, int, bytes]:
         """Return the gas limit, the destination, the value and the data."""
@@ -208,7 +179,7 @@ class Traffic:
             return PAYMENT_GAS, payee, PAYMENT, b""
         if len(tokens) == 1:
             return TRANSFER_GAS, tokens[0], 0, transfer_call(payee, AMOUNT)
-        call = swap_on_v2(tokens[0], tokens[1], AMOUNT, self.users[user])
+        call = swap_along(tokens, AMOUNT, self.users[user])
         return SWAP_GAS, self.allocation.router, 0, call
 
     def _add_contracts(self, kind: Kind) -> Sequence[Sequence[Recipient]]:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
 import time
@@ -14,62 +13,66 @@ import click
 import orjson
 
 from benchmarks.local_cluster import scratch_folder, stop
-from benchmarks.report.contents import PART_NAMES, SLOW, SOURCES, Source, command_of
+from benchmarks.report.chart import draw
+from benchmarks.report.contents import PART_NAMES, SOURCES, Source, command_of
 from benchmarks.report.derived import (
-    CORES_PART,
+    BREAK_EVEN_PART,
+    GROWTH_PARTS,
     SUMMARY_PART,
     break_even_module,
     derived_parts,
     headlines,
+    multiples,
 )
 from benchmarks.report.manual import (
     BREAK_EVEN,
+    CHART,
     PAGE,
-    PICTURES,
     README,
     markdown,
     require_parts,
     with_parts,
 )
-from benchmarks.report.stamp import stamped
+from benchmarks.report.stamp import require_committed, short_hash, stamped
 from benchmarks.results import Figures, console
 from cluster import ROOT
 from quarkparsec.errors import Rejected
 
 BENCH: Final = ROOT / "scripts" / "bench"
-TIMEOUT_S: Final = 7_200
+TIMEOUT_S: Final = 3_600
 """The time that a benchmark may take."""
 
 
 @click.command(epilog=f"The benchmarks are {', '.join(SOURCES)}.")
 @click.argument("names", nargs=-1, type=click.Choice(list(SOURCES)), metavar="[BENCHMARK]...")
-@click.option("--all", "with_slow", is_flag=True, help=f"Also run {', '.join(SLOW)}.")
-def report(names: tuple[str, ...], with_slow: bool) -> None:
-    """Run benchmarks in turn, and write their figures into the manual.
+@click.option("--commit", help="Let the runs of growth measure the node of this commit.")
+def report(names: tuple[str, ...], commit: str | None) -> None:
+    """Run benchmarks in turn, by default all, and write their figures into the manual.
 
-    Without names, it runs all but the slow ones. The machine should do nothing else. It changes docs/performance.md,
-    the README, and the number of cores that new-genesis advises, after each benchmark. One that fails or isn't run
-    keeps its figures.
+    The machine should do nothing else, and the code must be committed, because every table names its commit. It
+    changes docs/performance.md, the README, and the number of cores that new-genesis advises, after each benchmark.
+    One that fails or isn't run keeps its figures.
     """
-    chosen = [*(names or (name for name in SOURCES if name not in SLOW)), *(SLOW * with_slow)]
-    write_report(ROOT, {name: SOURCES[name] for name in chosen})
+    require_committed(ROOT)
+    chosen = {name: SOURCES[name] for name in names or SOURCES}
+    write_report(ROOT, chosen, commit and short_hash(ROOT, commit))
 
 
-def write_report(root: Path, sources: Mapping[str, Source]) -> None:
+def write_report(root: Path, sources: Mapping[str, Source], commit: str | None = None) -> None:
     """Run the benchmarks, and write the manual under `root` after each. Raises Rejected in the end if any failed."""
     # A page without the right marks should fail now, not after minutes.
-    require_parts((root / PAGE).read_text(), PART_NAMES | {SUMMARY_PART, CORES_PART})
+    require_parts((root / PAGE).read_text(), PART_NAMES | {SUMMARY_PART, BREAK_EVEN_PART})
     require_parts((root / README).read_text(), {""})
     failures, began = [], time.monotonic()
     for number, (name, source) in enumerate(sources.items(), 1):
-        command = command_of(name, source)
+        command = command_of(name, source, commit)
         step = f"{number} of {len(sources)}, after {time.monotonic() - began:.0f} s"
         console.print(f"\n{step}: scripts/bench {command}", style="bold", soft_wrap=True)
         with scratch_folder() as folder:
             try:
                 write_manual(root, command, source, run(command, folder))
-                for picture in source.pictures:
-                    shutil.copyfile(folder / picture, root / PICTURES / picture)
+                if source.parts.keys() & GROWTH_PARTS:
+                    draw(multiples((root / PAGE).read_text()), root / CHART)
             except Rejected as error:
                 failures.append(f"`scripts/bench {command}` keeps its old figures: {error}")
     console.print(f"\nEnded after {time.monotonic() - began:.0f} s.")

@@ -11,19 +11,20 @@ from itertools import takewhile
 from statistics import median
 from typing import Final
 
-from benchmarks.report.manual import markdown, parts_of, rows_of, tables_of
-from benchmarks.report.stamp import machine_of, with_machine_note
+from benchmarks.ordinary.loads import LOADS
+from benchmarks.report.manual import markdown, parts_of, rows_of
+from benchmarks.report.stamp import code_of, machine_of, with_machine_note
 from benchmarks.results import Figures
-from cluster.local.sizing.choice import cores_for
 
-SUMMARY_PART, CORES_PART = "summary", "cores"
-MAIN_PART: Final = "sustained"
+SUMMARY_PART, BREAK_EVEN_PART = "summary", "break-even"
+MAIN_PART: Final = "growth"
 """The part whose machine is the page's main machine."""
+GROWTH_PARTS: Final = (MAIN_PART, "dapps")
+"""The parts whose rows the summary, the README and the chart show."""
 GAIN_MIN: Final = 1.2
-"""A smaller multiple of one shard is within what repeats of the model differ by."""
+"""A smaller multiple of one shard isn't worth the further processes, and is hard to tell from chance."""
 
-_COLUMNS: Final = {"committed/s": "4 shards", "one shard/s": "1 shard", "anvil/s": "anvil"}
-"""The headings of the sustained rates in the summary and in the README."""
+_Row = dict[str, str]
 
 
 def derived_parts(page: str) -> dict[str, str]:
@@ -31,17 +32,16 @@ def derived_parts(page: str) -> dict[str, str]:
     parts = parts_of(page)
     main_machine = machine_of(parts[MAIN_PART])
     noted = {name: with_machine_note(part, main_machine) for name, part in parts.items()}
-    return noted | {SUMMARY_PART: summary_part(page), CORES_PART: cores_part(page)}
+    return noted | {SUMMARY_PART: summary_part(page), BREAK_EVEN_PART: break_even_part(page)}
 
 
 def headlines(page: str) -> str:
     """Return the README's figures."""
-    machine = re.sub(r"(?<= cores).*", "", machine_of(parts_of(page)[MAIN_PART]) or "")
+    part = parts_of(page)[MAIN_PART]
+    machine = re.sub(r"(?<= cores).*", "", machine_of(part) or "")
     return (
-        f"**Measured** on real processes ({machine}), "
-        f"where on an idle devnet a receipt takes {_idle_latency_ms(page)} ms.\n\n{_measured_table(page)}\n"
-        "**A model, not a measurement,** with a core for each process and a shard for each slave. "
-        f"{_model_check(page)}\n\n{_model_table(page)}"
+        f"{code_of(part)}, on {machine}. On an idle devnet, a receipt takes {_idle_latency_ms(page)} ms.\n\n"
+        f"{_anvil_table(page)}\n{_growth_table(page)}"
     )
 
 
@@ -53,58 +53,71 @@ def summary_part(page: str) -> str:
     def elsewhere(name: str) -> str:
         return "" if machine_of(parts[name]) == machine else " (on another machine)"
 
-    small, *_, large = rows_of(page, "large-state")
+    (error,) = (row["error"] for row in rows_of(page, "check") if row["error"])
+    aged = rows_of(page, "aging")[-1]
+    small, large = (_number(row["committed/s"]) for row in rows_of(page, "large-state"))
     failovers_ms = [
         _number(row["p50, ms"]) for row in rows_of(page, "replication") if "lost" in row
     ]
     return (
-        f"**The machine:** {machine}. A table from another machine says so.\n\n{_measured_table(page)}\n"
-        f"{_model_table(page)}\n"
-        f"- **The second table is [a model](#what-more-slaves-gain)**{elsewhere('scale')}, "
-        f"with a core for each process. {_model_check(page)}\n"
+        f"**The machine:** {machine}. A table from another machine says so.\n\n"
+        f"{_anvil_table(page)}\n{_growth_table(page)}\n"
+        f"- **[The check of slowed time](#slowed-time):** one shard's rate differs by {error} from the true one.\n"
+        f"- **These chains are young.** After {aged['seconds'].split()[-1]} s at full speed, one shard "
+        f"[has {aged['of the first rate']} of its first rate](#age-and-a-large-state){elsewhere('aging')}. "
+        f"Among a million holders, it has {large / small:.2f} of its usual one{elsewhere('large-state')}.\n"
         f"- **[Latency](#latency):** on an idle devnet, a receipt takes {_idle_latency_ms(page)} ms"
         f"{elsewhere('latency')}.\n"
-        f"- **[A large state](#a-large-state) is slower:** one shard with more gas commits {small['committed/s']} "
-        f"transfers a second among {small['holders']} holders, and {large['committed/s']} among {large['holders']}"
-        f"{elsewhere('large-state')}.\n"
         f"- **[Failover](#replicas-and-failover):** with three replicas, receipts resume "
         f"{min(failovers_ms) / 1_000:.1f} to {max(failovers_ms) / 1_000:.1f} s after a process or a host is lost"
         f"{elsewhere('replication')}.\n\n"
     )
 
 
-def _measured_table(page: str) -> str:
-    measured = rows_of(page, MAIN_PART)
-    columns = [column for column in _COLUMNS if column in measured[0]]
-    rows = [(row["load"], *(row[column] for column in columns)) for row in measured]
-    headings = "measured: transactions committed per second", *map(_COLUMNS.__getitem__, columns)
+def _anvil_table(page: str) -> str:
+    rows = [(_label(row), row["one shard/s"], row["anvil/s"]) for row in rows_of(page, "anvil")]
+    headings = "committed per second, on the client's cores", "one shard", "anvil"
     return markdown(Figures("", headings, rows))
 
 
-def _model_table(page: str) -> str:
-    multiples = _multiples(page)
-    sizes = sorted({slaves for by_slaves in multiples.values() for slaves in by_slaves})
-    rows = [
-        (load, *(f"{by_slaves[slaves]:.1f} ×" for slaves in sizes))
-        for load, by_slaves in multiples.items()
-    ]
-    headings = "modelled: multiples of one shard's rate", *(f"{slaves} slaves" for slaves in sizes)
+def _growth_table(page: str) -> str:
+    loads = _by_load(page)
+    sizes = sorted({slaves for own in loads.values() for slaves in own})
+
+    def cell(row: _Row) -> str:
+        multiple = "" if row["slaves"] == "1" else f"**{float(row['× one shard']):.1f} ×**, "
+        return f"{row['committed/s']} ({multiple}{row['cores used']} cores)"
+
+    rows = [(label, *(cell(own[size]) for size in sizes)) for label, own in loads.items()]
+    is_slowed = any(row["slowdown"] != "1" for own in loads.values() for row in own.values())
+    headings = (
+        f"with a core for each process, in {'slowed' if is_slowed else 'true'} time",
+        *("one shard" if size == 1 else f"{size} slaves" for size in sizes),
+    )
     return markdown(Figures("", headings, rows))
 
 
-def _model_check(page: str) -> str:
-    """Return a sentence that compares the model's multiples with those of real processes."""
-    checks = [row for row in rows_of(page, "scale") if row.get("multiple of") == "the rate"]
-    if not checks:
-        return "The model is unconfirmed."
-    real, model = (" and ".join(f"{row[side]} ×" for row in checks) for side in ("real", "model"))
-    slaves, loads = (
-        " and ".join(dict.fromkeys(row[name] for row in checks)) for name in ("slaves", "load")
-    )
-    return (
-        f"The model is unconfirmed: {slaves} real slaves, which share their cores with the other processes, "
-        f"reach {real} where it predicts {model}, for {loads}."
-    )
+def _label(row: _Row) -> str:
+    """Return the words for a row's load and style. A spread variant has those of its base."""
+    load = LOADS[row["load"]]
+    return f"{LOADS[load.whole or row['load']].title}, from {row['style']}"
+
+
+def _by_load(page: str) -> dict[str, dict[int, _Row]]:
+    """Return the rows of GROWTH_PARTS, by their label and their slaves."""
+    loads = defaultdict[str, dict[int, _Row]](dict)
+    for part in GROWTH_PARTS:
+        for row in rows_of(page, part):
+            loads[_label(row)][int(row["slaves"])] = row
+    return loads
+
+
+def multiples(page: str) -> dict[str, dict[int, float]]:
+    """Return the multiples of one shard for the chart, by load and by number of slaves."""
+    return {
+        label: {slaves: float(row["× one shard"]) for slaves, row in own.items()}
+        for label, own in _by_load(page).items()
+    }
 
 
 def _idle_latency_ms(page: str) -> str:
@@ -113,59 +126,36 @@ def _idle_latency_ms(page: str) -> str:
 
 
 def _number(cell: str) -> int:
-    return int(cell.replace(",", ""))
+    return int(re.sub(r"\D", "", cell))
 
 
-def _multiples(page: str) -> dict[str, dict[int, float]]:
-    """Return the multiples of one shard in the model's first table, by load and by number of slaves above one."""
-    rows, *_ = tables_of(parts_of(page)["scale"]).values()
-    rates = {(row["load"], int(row["slaves"])): _number(row["committed/s"]) for row in rows}
-    multiples = defaultdict[str, dict[int, float]](dict)
-    for (load, slaves), rate in rates.items():
-        if slaves > 1:
-            multiples[load][slaves] = rate / rates[load, 1]
-    return multiples
+def break_even_cores(page: str) -> int | None:
+    """Return the fewest cores with which the median load gains, as it does with all more. None if there are none."""
+    by_cores = defaultdict[int, list[float]](list)
+    for row in rows_of(page, "cores"):
+        if row["slaves"] != "1":
+            by_cores[_number(row["with"])].append(float(row["× one shard"]))
+    most_first = sorted(by_cores, reverse=True)
+    return min(
+        takewhile(lambda cores: median(by_cores[cores]) >= GAIN_MIN, most_first), default=None
+    )
 
 
-def median_multiples(page: str) -> dict[int, float]:
-    """Return the median load's multiple of one shard, for each number of slaves above one."""
-    loads = _multiples(page).values()
-    sizes = sorted({slaves for by_slaves in loads for slaves in by_slaves})
-    return {slaves: median(by_slaves[slaves] for by_slaves in loads) for slaves in sizes}
-
-
-def break_even_slaves(page: str) -> int | None:
-    """Return the fewest slaves with which the median load gains, as it does with all more. None if there are none."""
-    multiples = median_multiples(page)
-    gaining = takewhile(lambda slaves: multiples[slaves] >= GAIN_MIN, reversed(multiples))
-    return min(gaining, default=None)
-
-
-def cores_part(page: str) -> str:
+def break_even_part(page: str) -> str:
     """Return the part of the page that says from how many cores shards pay."""
-    rows = [
-        (str(slaves), str(cores_for(slaves)), f"{multiple:.2f}")
-        for slaves, multiple in median_multiples(page).items()
-    ]
-    table = Figures("", ("slaves", "cores", "median × one shard"), rows)
-    return f"**{_verdict(break_even_slaves(page))}**\n\n{markdown(table)}\n"
+    cores = break_even_cores(page)
+    verdict = f"pay from {cores} cores on" if cores else "don't pay on any of these machines"
+    return f"**Shards {verdict}.**\n"
 
 
 def break_even_module(page: str) -> str:
     """Return the text of BREAK_EVEN."""
-    slaves = break_even_slaves(page)
-    return f'''"""From how many cores shards pay. `scripts/bench report` writes this file from the model's figures."""
+    return f'''"""From how many cores shards pay. `scripts/bench report` writes this file from its measurements."""
 
 from __future__ import annotations
 
 from typing import Final
 
-BREAK_EVEN_CORES: Final[int | None] = {slaves and cores_for(slaves)}
-"""With fewer cores, most loads gain little or nothing over one shard. None if they gain at no modelled size."""
+BREAK_EVEN_CORES: Final[int | None] = {break_even_cores(page)}
+"""With fewer cores, most loads gain little or nothing over one busy shard. None if they gain at no measured size."""
 '''
-
-
-def _verdict(slaves: int | None) -> str:
-    if slaves is None:
-        return "In the model, shards don't pay for most loads, even with the most cores."
-    return f"In the model, shards pay from {cores_for(slaves)} cores on."

@@ -16,7 +16,7 @@ from quarkparsec.errors import InvalidInput
 
 README: Final = Path("README.md")
 PAGE: Final = Path("docs/performance.md")
-PICTURES: Final = Path("docs/pictures")
+CHART: Final = Path("docs/pictures/growth.svg")
 BREAK_EVEN: Final = Path("cluster/local/sizing/break_even.py")
 """A generated module for `new-genesis`, because an installed node has no manual."""
 

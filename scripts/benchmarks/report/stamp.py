@@ -1,5 +1,7 @@
 """The stamp of a set of figures: its checksum, machine, command, release, day and commit.
 
+The commit is the one whose node ran. It only counts as a release if its changelog has no unreleased changes.
+
 The checksum and the machine stand in a hidden comment. The page names its main machine once, and a part from another
 machine ends with a visible note.
 
@@ -17,13 +19,16 @@ from typing import Final
 from benchmarks.report.manual import BREAK_EVEN
 from benchmarks.results import describe_machine
 from cluster import ROOT
-from quarkparsec.versions import RELEASE
+from quarkparsec.errors import InvalidInput
 
 _CODE: Final = ("cluster", "quarkparsec", "genesis", "scripts")
 _STAMPED: Final = re.compile(
     r"<!-- (?P<checksum>\w{8}) on (?P<machine>.+) -->\n"
-    r"(?P<text>```sh\nscripts/bench (?P<command>.+)\n```\n\nRelease (?P<release>[\d.]+) on (?s:.+))"
+    r"(?P<text>```sh\nscripts/bench (?P<command>.+?)(?: --commit \w+)?\n```\n\n"
+    r"(?P<code>(?:Release|Unreleased code after) (?P<release>[\d.]+)),? on [\d-]+, "
+    r"commit (?P<commit>\w+)(?P<changes> with changes)?\.\n(?s:.+))"
 )
+_EARLIER: Final = re.compile(r" --commit (\w+)$")
 _MACHINE_NOTE: Final = re.compile(r"\*\*Measured on another machine:\*\* .*\n\n\Z")
 
 
@@ -32,7 +37,10 @@ def stamped(command: str, tables: str) -> str:
     facts = describe_machine()
     day = facts.pop("date").partition("T")[0]
     machine = ", ".join(facts.values())
-    origin = f"Release {RELEASE} on {day}{commit_in(ROOT)}"
+    earlier = _EARLIER.search(command)
+    commit = short_hash(ROOT, earlier[1] if earlier else "HEAD")
+    changes = " with changes" if not earlier and _has_changes(ROOT) else ""
+    origin = f"{_release_of(ROOT, commit)} on {day}, commit {commit}{changes}"
     text = f"```sh\nscripts/bench {command}\n```\n\n{origin}.\n\n{tables}"
     return f"<!-- {checksum(machine + text)} on {machine} -->\n{text}"
 
@@ -51,19 +59,58 @@ def with_machine_note(part: str, main_machine: str | None) -> str:
     return f"{part}**Measured on another machine:** {machine}.\n\n"
 
 
-def commit_in(root: Path) -> str:
-    """Return the stamp's clause for the commit, or "" without git. The report's own output counts as no change."""
-    changes = "status", "--porcelain", "--", *_CODE, f":!{BREAK_EVEN}"
-    try:
-        commit, changed = (
-            subprocess.run(
-                ["git", *words], cwd=root, capture_output=True, text=True, check=True
-            ).stdout.strip()
-            for words in (("rev-parse", "--short=8", "HEAD"), changes)
+def code_of(part: str) -> str:
+    """Return the words for the code that `part` has measured, such as "Release 0.11.0"."""
+    match = _STAMPED.fullmatch(part)
+    return match["code"] if match else ""
+
+
+def commit_of(part: str) -> str | None:
+    """Return the commit whose node `part` has measured, or None if it has no stamp."""
+    match = _STAMPED.fullmatch(part)
+    return match["commit"] if match else None
+
+
+def short_hash(root: Path, commit: str) -> str:
+    """Return the hash of `commit`. Raises InvalidInput unless it is in the history of what is checked out."""
+    found = _git(
+        root, "rev-parse", "--verify", "--short=8", "--end-of-options", f"{commit}^{{commit}}"
+    )
+    if _git(root, "rev-list", "--max-count=1", found, "^HEAD"):
+        raise InvalidInput(
+            f"{commit} isn't in the history of this checkout, so a reader couldn't find it"
         )
-    except (OSError, subprocess.CalledProcessError):
-        return ""
-    return f", commit {commit}{' with changes' * bool(changed)}"
+    return found
+
+
+def require_committed(root: Path) -> None:
+    """Raise InvalidInput if no commit has the code under `root`."""
+    if _has_changes(root):
+        raise InvalidInput(
+            "commit the code first, because every table names the commit that it has measured"
+        )
+
+
+def _has_changes(root: Path) -> bool:
+    """Return whether the code differs from the last commit. The report's own output counts as no change."""
+    return bool(_git(root, "status", "--porcelain", "--", *_CODE, f":!{BREAK_EVEN}"))
+
+
+def _release_of(root: Path, commit: str) -> str:
+    headings = re.findall(r"^## (\S+)", _git(root, "show", f"{commit}:CHANGELOG.md"), re.MULTILINE)
+    if headings[0] == "Unreleased":
+        return f"Unreleased code after {headings[1]},"
+    return f"Release {headings[0]}"
+
+
+def _git(root: Path, *words: str) -> str:
+    try:
+        done = subprocess.run(["git", *words], cwd=root, capture_output=True, text=True)
+    except FileNotFoundError:
+        raise InvalidInput("the report needs git, because every table names its commit") from None
+    if done.returncode:
+        raise InvalidInput(f"git {' '.join(words)} has failed: {done.stderr.strip()}")
+    return done.stdout.strip()
 
 
 def checksum(text: str) -> str:
@@ -79,6 +126,8 @@ def find_stamp_error(part: str, command: str, oldest_release: str) -> str | None
         return "it was changed after the report wrote it"
     if match["command"] != command:
         return "it was measured with another command"
+    if match["changes"]:
+        return "it was measured with code that no commit has"
     if _numbers(match["release"]) < _numbers(oldest_release):
         return f"it was measured on release {match['release']}"
     return None

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 import orjson
 
-from benchmarks.distant.command import COMMAND
+from benchmarks.distant.hosts import COMMAND
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import connect, processes_in, with_output
 from benchmarks.soak.disks import Disk, mounted_disk

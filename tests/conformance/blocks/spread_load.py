@@ -7,8 +7,8 @@ So do tables, spread and unspread, in which each walk changes what the next one 
 
 from itertools import cycle
 
+from benchmarks.ordinary.uniswap import creation_code
 from benchmarks.solidity import compiled
-from benchmarks.workloads.uniswap_code import creation_code
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
 
 import orjson
 from benchmarks.command import main
-from benchmarks.local_cluster import LocalCluster, running_cluster
+from benchmarks.local_cluster import LocalCluster
 from click.testing import CliRunner
 
 from cluster.commands.loadtest.report import Latency, LoadReport
@@ -27,11 +27,14 @@ def results_of(command: str, folder: Path) -> Any:
 
 
 @contextmanager
-def one_cluster(module: str) -> Iterator[None]:
-    """Let a benchmark use the same real cluster whenever it would start another one."""
+def short_runs() -> Iterator[None]:
+    """Let the benchmark of growth count after a few blocks, however busy the machine or idle the node is."""
     with (
-        running_cluster(4, 2, wait_for_idle=False) as local,
-        patch(f"{module}.running_cluster", lambda *_: nullcontext(local)),
+        patch.object(LocalCluster, "wait_until_idle"),
+        patch("benchmarks.growth.watching.SETTLING_S_MAX", 0),
+        patch("benchmarks.growth.running.BUSY_SHARE_MAX", 1e9),
+        patch("benchmarks.growth.running.BLOCKS_PER_S", 0),
+        patch("benchmarks.growth.command.BASE_BUSY_MIN", 0),
     ):
         yield
 

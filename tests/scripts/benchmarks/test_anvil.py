@@ -51,16 +51,11 @@ def test_the_rate_is_the_median_but_the_wait_is_the_longest() -> None:
 
 
 @pytest.mark.processes
-def test_without_npm_the_cluster_takes_every_load_but_the_swaps(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setenv("PATH", str(tmp_path))
-    monkeypatch.setattr(sys, "prefix", str(tmp_path))
-    sizes = "--rounds 1 --transactions 4 --questions 100 --singles 5 --uses 4 --scale 2 --shards 2"
+def test_the_cluster_takes_every_load(tmp_path: Path) -> None:
+    sizes = "--rounds 1 --questions 100 --singles 5 --scale 2 --shards 2"
     saved = results_of(f"against-anvil --alone {sizes}", tmp_path)
-    assert [list(row) for row in saved["against-anvil"]] == 18 * [["load", "batch", "ours"]]
-    assert [row[0] for row in saved["tables"][1]["rows"][17:]] == ["one ERC-20 token"]
-    lone = [row["ours"][0]["latency"]["samples"] for row in saved["against-anvil"][12:17]]
+    assert [list(row) for row in saved["against-anvil"]] == 13 * [["load", "batch", "ours"]]
+    lone = [row["ours"][0]["latency"]["samples"] for row in saved["against-anvil"][8:]]
     assert lone == [10, 1, 10, 10, 10]
 
 

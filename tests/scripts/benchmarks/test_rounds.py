@@ -1,6 +1,8 @@
 """The figures of several rounds become one."""
 
-from benchmarks.rounds import interleave, middle, ratio, summary
+from itertools import count
+
+from benchmarks.rounds import middle, ratio, run_interleaved, summary
 
 
 def test_a_median_has_its_range_unless_all_rounds_agree():
@@ -17,9 +19,6 @@ def test_a_ratio_of_one_round_has_no_error():
     assert (ratio([1], [2]), ratio([1, 4], [2, 2])) == ("0.50", "1.00 ± 0.69")
 
 
-def test_several_rounds_begin_with_a_warm_up_and_change_their_direction():
-    assert list(interleave("ab", 1)) == [("a", True), ("b", True)]
-    assert (
-        "".join(case.upper() if counts else case for case, counts in interleave("ab", 3))
-        == "aABBAAB"
-    )
+def test_the_first_round_is_not_counted_and_the_order_alternates():
+    clock = count().__next__
+    assert run_interleaved({"a": clock, "b": clock}, 3) == {"a": [3, 4, 7], "b": [2, 5, 6]}

@@ -6,7 +6,7 @@ import subprocess
 from contextlib import ExitStack, contextmanager
 
 import pytest
-from benchmarks.workloads.safes import code_of
+from benchmarks.ordinary.safes import code_of
 from eth_account import Account
 
 from cluster import ROOT

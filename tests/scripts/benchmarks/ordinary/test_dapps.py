@@ -7,14 +7,12 @@ from collections import Counter
 
 import orjson
 import pytest
-from benchmarks.local_cluster import LocalCluster
-from benchmarks.ordinary.dapps import DEPLOYER, PAIRS, PAYMENT
+from benchmarks.growth.running import run_once
+from benchmarks.growth.setting import Setting, Shape, Style
+from benchmarks.ordinary.dapps import DEPLOYER, PAIRS, PAYMENT, WidelyHeld
 from benchmarks.ordinary.deployed import traffic_of
 from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS
-from benchmarks.ordinary.real_run import SignedLoad
-from benchmarks.scale.running import run_all
-from benchmarks.scale.setting import Setting
 from click.testing import CliRunner
 
 from cluster.commands import new_genesis
@@ -23,8 +21,9 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.state.spreading import SPREAD_ADDRESS
 from quarkparsec.types import Recipient
+from tests.scripts.benchmarks.small_run import short_runs
 
-DAPPS = [name for name, load in LOADS.items() if load.dapp]
+DAPPS = [name for name, load in LOADS.items() if load.dapp and not load.users]
 USERS = [Recipient(each.to_bytes(20)) for each in range(10**6, 10**6 + 5_000)]
 needs_npm = pytest.mark.skipif(shutil.which("npm") is None, reason="the contracts come from npm")
 
@@ -85,10 +84,11 @@ def test_amounts_range_from_half_to_double_and_repeat_in_another_run():
 
 @needs_npm
 @pytest.mark.parametrize("name", [each for each in DAPPS if LOADS[each].whole])
-def test_a_spread_variant_spreads_only_its_tokens_or_its_one_contract(name):
+def test_a_spread_variant_spreads_only_its_tokens_and_its_shared_contracts(name):
     dapp = LOADS[name].dapp(addresses(8), is_spread=True)
     listing = [(each.to, each.listed) for stage in dapp.set_up for each in stage if each.listed]
-    assert listing == [(b"", (SPREAD_ADDRESS,))] * (1 + PAIRS if name == "swaps-spread" else 1)
+    counts = {"swaps": 1 + PAIRS, "v4": 2 + PAIRS, "pool": 2, "offers": 3}
+    assert listing == [(b"", (SPREAD_ADDRESS,))] * counts.get(LOADS[name].whole, 1)
 
 
 @needs_npm
@@ -104,16 +104,26 @@ def test_no_transaction_chooses_a_place(name):
 @pytest.mark.parametrize("name", DAPPS)
 def test_the_calls_succeed_on_two_shards_also_when_users_come_back(name):
     """A run fails unless its set-up succeeds, and the calls whose receipts it reads leave logs."""
-    (found,) = run_all([Setting(name, 2, 20, 20, 1, 2, 0)], jobs=1)
-    assert found.has_repeated
-    assert sum(found.blocks) > 0
+    with short_runs():
+        run = run_once(
+            Setting(name, Style.BATCHES, Shape(2, 2, 1), factor=1, seconds=0, backlog=20)
+        )
+    assert run.counted.per_s * run.counted.seconds > 20
+
+
+@needs_npm
+def test_a_widely_held_coin_is_issued_to_all_holders_and_pays_any_of_them(monkeypatch):
+    monkeypatch.setattr(WidelyHeld, "holders", 12_000)
+    dapp = WidelyHeld(USERS[:10])
+    issued = b"".join(action.call for stage in dapp.set_up for action in stage if action.to)
+    payees = {dapp.action(0).call[4:36] for _ in range(300)}
+    assert (len(payees) > 290, all(payee in issued for payee in payees)) == (True, True)
+    assert max(map(len, dapp.set_up)) == 50
 
 
 @needs_npm
 @pytest.mark.processes
 def test_a_set_up_that_runs_out_of_gas_ends_the_run(monkeypatch):
     monkeypatch.setattr("benchmarks.ordinary.dapps.GAS_PER_HOLDER", 10_000)
-    monkeypatch.setattr(LocalCluster, "wait_until_idle", lambda _: None)
-    signed = SignedLoad(traffic_of(LOADS["coin"], 1, addresses(8)), count=8, backlog=8)
-    with pytest.raises(Rejected, match=r"the set-up of .* failed"), signed.on_cluster(1, 1):
-        pass
+    with short_runs(), pytest.raises(Rejected, match=r"the set-up of .* failed"):
+        run_once(Setting("coin", Style.BATCHES, factor=1, backlog=8))

@@ -16,7 +16,7 @@ needs_npm = pytest.mark.skipif(shutil.which("npm") is None, reason="Uniswap come
 
 @needs_npm
 def test_in_a_mix_each_user_sends_once_and_the_kinds_have_their_shares():
-    orders = list(Traffic(LOADS["mix"], 4, USERS).once_each())
+    orders = Traffic(LOADS["mix"], 4, USERS).orders(200)
     assert sorted(each.user for each in orders) == list(range(200))
     assert Counter(each.kind for each in orders[:100]) == {
         Kind.PAYMENT: 30,
@@ -29,10 +29,8 @@ def test_in_a_mix_each_user_sends_once_and_the_kinds_have_their_shares():
 
 def test_a_user_comes_back_after_all_others_and_payees_never_do():
     traffic = Traffic(LOADS["pay"], 4, USERS)
-    orders = [traffic.next() for _ in USERS]
-    assert not traffic.has_repeated
-    orders.append(traffic.next())
-    assert traffic.has_repeated
+    orders = traffic.orders(201)
+    assert {order.unsigned.nonce for order in orders[:-1]} == {0}
     assert (orders[-1].user, orders[-1].unsigned.nonce) == (0, 1)
     assert len({each.unsigned.to for each in orders} - set(USERS)) == 201
     assert len({each.hash for each in sign_orders(orders)}) == 201
@@ -47,6 +45,6 @@ def test_each_shard_has_four_pairs(name, spread):
     assert sum(each.get("spread", False) for each in accounts) == spread
 
 
-def test_the_users_suffice_for_blocks_that_take_the_backlog_or_are_full():
-    assert LOADS["pay"].users_for(epochs=9, backlog=100) == 100 + 10 * 100
-    assert LOADS["pay"].users_for(epochs=9, backlog=5_000) == 5_000 + 10 * 1_428
+def test_the_backlog_has_two_blocks_for_each_shard_unless_one_txpool_gets_it_all():
+    assert [LOADS["coin"].backlog_for(shards) for shards in (1, 16)] == [4_400, 37_400]
+    assert [LOADS["payroll"].backlog_for(shards) for shards in (1, 16)] == [4_400, 16_000]

@@ -1,0 +1,59 @@
+"""Removes what a benchmark has made, also if the benchmark is killed.
+
+All of its temporary files go into one folder, which its processes inherit as TMPDIR. A further process, in a session
+of its own, waits for the benchmark's end. Then it kills the processes that have this TMPDIR, and deletes the folder,
+and the network namespaces that are named after it.
+"""
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+DYING_S = 0.05
+
+
+@contextlib.contextmanager
+def cleaned_up() -> Iterator[None]:
+    """Give this process and all that it starts a temporary folder, and leave nothing of them behind."""
+    folder = tempfile.mkdtemp(prefix="qp-bench-")
+    command = [sys.executable, "-I", __file__, folder]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True):
+        os.environ["TMPDIR"] = tempfile.tempdir = folder
+        yield
+
+
+def namespace_prefix() -> str:
+    """Return how the names of this process's network namespaces must begin."""
+    return f"{Path(tempfile.gettempdir()).name}-"
+
+
+def _clean_up(folder: Path) -> None:
+    while pids := list(_users_of(folder)):  # some may just be starting others
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        time.sleep(DYING_S)
+    for space in Path("/run/netns").glob(f"{folder.name}-*"):
+        subprocess.run(["ip", "netns", "del", space.name], check=False)
+    shutil.rmtree(folder, ignore_errors=True)
+
+
+def _users_of(folder: Path) -> Iterator[int]:
+    """Yield the processes that were started with `folder` as their TMPDIR. The benchmark itself wasn't."""
+    mark = b"TMPDIR=" + os.fsencode(folder)
+    for environment in Path("/proc").glob("[0-9]*/environ"):
+        with contextlib.suppress(OSError):  # it has ended, or is another user's
+            if mark in environment.read_bytes().split(b"\0"):
+                yield int(environment.parent.name)
+
+
+if __name__ == "__main__":
+    sys.stdin.read()
+    _clean_up(Path(sys.argv[1]))

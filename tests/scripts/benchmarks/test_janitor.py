@@ -1,0 +1,56 @@
+"""A benchmark leaves no process and no file behind, however it ends, and touches nothing else."""
+
+import os
+import signal
+import subprocess
+import sys
+import time
+
+import psutil
+import pytest
+
+from cluster import ROOT
+
+PROGRAM = """
+import os, signal, subprocess, sys, tempfile
+from benchmarks.janitor import cleaned_up
+
+with cleaned_up():
+    tempfile.mkdtemp()
+    child = subprocess.Popen(["sleep", "600"], start_new_session=True, stdout=subprocess.DEVNULL)
+    os.kill(child.pid, signal.SIGSTOP)
+    print(child.pid, flush=True)
+    sys.stdin.read()
+"""
+
+
+def is_alive(process):
+    try:
+        return process.status() != psutil.STATUS_ZOMBIE
+    except psutil.NoSuchProcess:
+        return False
+
+
+@pytest.mark.processes
+@pytest.mark.parametrize("is_killed", [False, True])
+def test_a_paused_child_and_the_files_go_but_a_neighbour_stays(tmp_path, is_killed):
+    environment = os.environ | {
+        "TMPDIR": str(tmp_path),
+        "PYTHONPATH": f"{ROOT}:{ROOT / 'scripts'}",
+    }
+    options = {"env": environment, "stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with (
+        subprocess.Popen([sys.executable, "-c", "input()"], **options) as neighbour,
+        subprocess.Popen([sys.executable, "-c", PROGRAM], process_group=0, **options) as bench,
+    ):
+        child = psutil.Process(int(bench.stdout.readline()))
+        assert len(list(tmp_path.glob("*/*"))) == 1
+        if is_killed:
+            os.killpg(bench.pid, signal.SIGKILL)
+        bench.communicate()  # the janitor has the same output, so this waits for it, too
+        assert list(tmp_path.iterdir()) == []
+        deadline_s = time.monotonic() + 60
+        while is_alive(child):
+            assert time.monotonic() < deadline_s
+        assert neighbour.poll() is None
+        neighbour.kill()
