@@ -95,3 +95,19 @@ def test_a_planted_bug_lowers_the_rate(load, bug, monkeypatch):
     bug.plant(monkeypatch)
     with pytest.raises(Violation, match="the rate falls"):
         check_flood(load, best)
+
+
+class CountingMaster(BacklogWorld):
+    """Counts the events that the master handles."""
+
+    master_steps = 0
+
+    def stepped(self, process):
+        self.master_steps += process is self.master
+
+
+def test_the_master_does_nothing_for_a_single_transaction():
+    few, many = CountingMaster("coin", BACKLOG // 3), CountingMaster("coin", 3 * BACKLOG)
+    small, large = (world.run().per_block for world in (few, many))
+    assert large > 3 * small
+    assert 0 < many.master_steps < 1.2 * few.master_steps

@@ -2,6 +2,7 @@
 
 import pytest
 
+from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.index import indexer
 from quarkparsec.shard.index.indexer import Indexer
@@ -88,3 +89,12 @@ def test_pruning_deletes_the_callees_with_their_blocks():
     history.prune()
     numbers = [rows.epoch_of(key, rows.CALLEES) for key in history.keys(rows.CALLEES)]
     assert sum(each < history.first for each in numbers) <= 1  # the last header before them stays
+
+
+def test_the_index_takes_less_than_a_fifth_of_the_bytes_of_its_blocks():
+    def size(prefix):
+        found = history.store.scan(prefix, prefix_stop(prefix))
+        return sum(len(key) + len(value) for key, value in found)
+
+    history = indexed(400)
+    assert 0 < size(INDEX) < size(rows.ENTRY) / 5

@@ -43,6 +43,7 @@ class Result(NamedTuple):
     per_s: float
     runs_per_call: float
     turns: int
+    per_block: float
 
 
 @cache
@@ -76,7 +77,12 @@ class BacklogWorld(FaultlessCluster):
         (began_ms, before), (ended_ms, after) = self._blocks[WARM_BLOCKS - 1], self._blocks[-1]
         counts = after - before
         done = counts["included"] - self.extra_done
-        return Result(1_000 * done / (ended_ms - began_ms), counts["runs"] / done, counts["turns"])
+        return Result(
+            1_000 * done / (ended_ms - began_ms),
+            counts["runs"] / done,
+            counts["turns"],
+            done / self._counted_blocks,
+        )
 
     def _count_work(self, stack):
         def counting(name, real, amount=lambda *_: 1):
