@@ -130,6 +130,7 @@ class RpcClient:
         url: str,
         secret: bytes | Callable[[], bytes] | None = None,
         others: Sequence[str] = (),
+        time_limits: aiohttp.ClientTimeout | None = None,
     ) -> None:
         """`secret` signs the token that the admin port expects with each request; it may be a function that returns
         the current secret. `others` are URLs of the same cluster, which are tried if `url` is unreachable."""
@@ -138,6 +139,7 @@ class RpcClient:
         """The URL without its secrets, for messages."""
         self._session: Final = session
         self._secret: Final = secret
+        self._time_limits: Final = time_limits
         self._urls: Final = [url, *others]
         """All URLs in the order in which they are tried. An unreachable one moves to the end."""
 
@@ -196,7 +198,10 @@ class RpcClient:
 
     async def _post_to(self, url: str, body: bytes, headers: dict[str, str]) -> Any:
         try:
-            status, answer = await post(self._session, url, body, headers, USUAL_LIMITS, _TIMEOUT)
+            time_limits = self._time_limits or _TIMEOUT
+            status, answer = await post(
+                self._session, url, body, headers, USUAL_LIMITS, time_limits
+            )
             if status == HTTPStatus.UNAUTHORIZED and not is_unauthorized(answer):
                 raise LoginRefused(
                     f"{shown_url(url)} refuses the login or the token. A cluster's token needs its "

@@ -224,7 +224,8 @@ class _AllocationType(ValueType[Allocation]):
 @block_option(
     "--min-epoch-ms",
     type=click.IntRange(0, 2**63 - 1),
-    help="Minimum time between two blocks. Below 500, receipts come sooner, but ethers 5 can miss events.",
+    help="Minimum time between two blocks, also after full ones. Below 500, receipts come sooner, "
+    "but ethers 5 can miss events.",
     show_default=f"{POLLED_EPOCH_MS}, or that of a base file of yours",
 )
 @block_option(
@@ -333,10 +334,10 @@ def _base_fields(base: Path, shards: int | None, options: dict[str, Any]) -> dic
     )
     if not is_foreign and shards is None:
         fields["shard_count"] = default_shards(usable_cores())
-    if is_included(base) and wanted_ms is None and options["gas_limit"] is None:
+    if wanted_ms is not None or options["gas_limit"] is not None:
+        fields.pop("full_epoch_ms", None)  # who chooses either has chosen the gas of a second
+    elif is_included(base):
         fields["full_epoch_ms"] = FULL_EPOCH_MS
-    elif wanted_ms is not None:
-        fields.pop("full_epoch_ms", None)  # a chosen pace holds for all blocks
     keeps = options["keep_accounts"]
     if keeps or (keeps is None and (is_foreign or not (is_included(base) or options["fund"]))):
         fields["alloc"] = load_object(text)["alloc"]

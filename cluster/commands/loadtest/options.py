@@ -64,5 +64,5 @@ timeout_option: Final = click.option(
     "--timeout-s",
     type=NumberRange(1, 3_600),
     default=120,
-    help="Stop a load after this time.",
+    help="Stop a load after this time. A request before or after it may take as long, but at least 30 s.",
 )

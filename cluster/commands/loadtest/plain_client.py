@@ -18,6 +18,9 @@ from cluster.access.rpc_client import RpcClient
 from quarkparsec.codec.json_text import USUAL_LIMITS, JsonPastLimit, check_size, read_json
 from quarkparsec.errors import Unavailable
 
+CONNECTIONS_MAX: Final = 900
+"""The connections of a load test. A process may often open only 1,024 files, and a node limits connections, too."""
+
 _LENGTH: Final = re.compile(rb"\r\ncontent-length: *(\d{1,15})", re.IGNORECASE)
 _CHUNKED: Final = re.compile(rb"\r\ntransfer-encoding: *chunked", re.IGNORECASE)
 _CLOSING: Final = re.compile(rb"^HTTP/1\.0|\r\nconnection: *close", re.IGNORECASE)
@@ -29,7 +32,7 @@ _PLAIN_URL: Final = re.compile(r"http://[\w.:\[\]-]+(/[!$-~]*)?", re.ASCII)
 def fastest_client(usual: RpcClient) -> Iterator[RpcClient]:
     """Provide a `PlainClient` for the server of `usual` if its URL allows one, and otherwise `usual` itself."""
     if _PLAIN_URL.fullmatch(usual.url):
-        with closing(PlainClient(usual)) as plain:
+        with closing(PlainClient(usual, CONNECTIONS_MAX)) as plain:
             yield plain
     else:
         yield usual
@@ -38,7 +41,7 @@ def fastest_client(usual: RpcClient) -> Iterator[RpcClient]:
 class PlainClient(RpcClient):
     """A client with a connection for each request in flight. It has no timeout, and follows no redirect."""
 
-    def __init__(self, usual: RpcClient) -> None:
+    def __init__(self, usual: RpcClient, connections_max: int) -> None:
         super().__init__(usual._session, usual.url)
         parts = urlsplit(usual.url)
         target = (parts.path or "/") + (f"?{parts.query}" if parts.query else "")
@@ -46,6 +49,7 @@ class PlainClient(RpcClient):
         self._head: Final = (
             f"POST {target} HTTP/1.1\r\nHost: {parts.netloc}\r\nContent-Type: application/json\r\n"
         ).encode()
+        self._in_flight: Final = asyncio.Semaphore(connections_max)
         self._idle: Final = deque[_Connection]()
         """The longest idle comes first, so that all processes behind a port get requests."""
 
@@ -55,23 +59,27 @@ class PlainClient(RpcClient):
             self._idle.pop().close()
 
     async def _post(self, body: bytes) -> Any:
+        async with self._in_flight:
+            return await self._post_now(body)
+
+    async def _post_now(self, body: bytes) -> Any:
         connection = await self._take_connection()
+        request = b"%bContent-Length: %d\r\n\r\n%b" % (self._head, len(body), body)
         try:
-            request = b"%bContent-Length: %d\r\n\r\n%b" % (self._head, len(body), body)
-            answer = read_json(await connection.ask(request))
-        except BaseException as error:
-            connection.close()  # a late answer must not reach the next request
-            if isinstance(error, OSError | JsonPastLimit):
-                raise Unavailable(f"{self.name}: {error}") from None
-            if isinstance(error, ValueError):
-                raise Unavailable(f"{self.name} did not answer with JSON") from None
-            raise
-        self._idle.append(connection)
-        return answer
+            return read_json(await connection.ask(request))
+        except (OSError, JsonPastLimit) as error:
+            raise Unavailable(f"{self.name}: {error}") from None
+        except ValueError:
+            raise Unavailable(f"{self.name} did not answer with JSON") from None
+        finally:
+            if connection.is_ready:
+                self._idle.append(connection)
+            else:
+                connection.close()  # a late answer must not reach the next request
 
     async def _take_connection(self) -> _Connection:
         while self._idle:
-            if (connection := self._idle.popleft()).is_open:
+            if (connection := self._idle.popleft()).is_ready:
                 return connection
         loop = asyncio.get_running_loop()
         try:
@@ -84,7 +92,8 @@ class _Connection(asyncio.Protocol):
     """An HTTP/1.1 connection with one request at a time."""
 
     def __init__(self) -> None:
-        self.is_open = True
+        self.is_ready = True
+        """Whether the connection is open, and its last request has got a whole response."""
         self._received = bytearray()
         self._answer: asyncio.Future[bytes] | None = None
 
@@ -93,13 +102,14 @@ class _Connection(asyncio.Protocol):
 
     def ask(self, request: bytes) -> asyncio.Future[bytes]:
         """Send `request`, and return a future of the response's body. That raises OSError, ValueError."""
+        self.is_ready = False
         self._received.clear()
         self._answer = asyncio.get_running_loop().create_future()
         self._transport.write(request)
         return self._answer
 
     def close(self) -> None:
-        self.is_open = False
+        self.is_ready = False
         self._transport.abort()
 
     def data_received(self, data: bytes) -> None:
@@ -107,7 +117,7 @@ class _Connection(asyncio.Protocol):
         self._resolve(is_ended=False)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        self.is_open = False
+        self.is_ready = False
         self._resolve(is_ended=True)
 
     def _resolve(self, *, is_ended: bool) -> None:
@@ -122,8 +132,8 @@ class _Connection(asyncio.Protocol):
             return
         if body is not None:
             self._answer.set_result(body)
-            if _CLOSING.search(self._received, 0, self._received.find(b"\r\n\r\n")):
-                self.close()
+            head = self._received[: self._received.find(b"\r\n\r\n")]
+            self.is_ready = not (is_ended or _CLOSING.search(head))
         elif is_ended:
             self._answer.set_exception(ConnectionError("the connection was closed"))
 

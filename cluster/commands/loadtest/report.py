@@ -9,6 +9,7 @@ from typing import Any, NamedTuple
 from rich.console import Group, RenderableType
 
 from cluster.command_line.tables import LabelledRows
+from quarkparsec.codec.plurals import counted
 from quarkparsec.types import ShardId
 
 
@@ -107,7 +108,8 @@ def render(report: LoadReport) -> RenderableType:
     shards = ", ".join(map(str, report.shards))
     table.add_row("node", f"{report.client} at {report.url}, chain id {report.chain_id}")
     table.add_row(
-        "load", f"{report.transactions:,} × {report.kind}, {how}, {report.senders} senders"
+        "load",
+        f"{report.transactions:,} × {report.kind}, {how}, {counted(report.senders, 'sender')}",
     )
     table.add_row("shards", shards)
     table.add_row("accepted", f"{report.accepted:,} in {report.send_s:.2f} s")

@@ -12,7 +12,7 @@ from typing import Any, Final, NamedTuple
 import aiohttp
 from rich.progress import Progress
 
-from cluster.access.rpc_client import RpcClient
+from cluster.access.rpc_client import CONNECT_TIMEOUT_MS, RpcClient
 from cluster.commands.loadtest.plain_client import fastest_client
 from cluster.commands.loadtest.preparation import (
     ChainInfo,
@@ -32,6 +32,7 @@ from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.network.urls import shown_url
 
 REQUEST_TIMEOUT_S: Final = 30.0
+"""A request may take this long, or as long as the whole load."""
 DISPLAY_S: Final = 0.1
 
 BLOCKS_PER_BATCH = 50
@@ -57,9 +58,11 @@ async def run_load_test(
 ) -> LoadReport:
     """Run one load test. Raises Rejected or Unavailable if it cannot start."""
     connector = aiohttp.TCPConnector(limit=0)
-    timeout = aiohttp.ClientTimeout(total=REQUEST_TIMEOUT_S)
-    async with aiohttp.ClientSession(connector=connector, timeout=timeout) as session:
-        client = RpcClient(session, plan.url)
+    time_limits = aiohttp.ClientTimeout(
+        total=max(REQUEST_TIMEOUT_S, plan.timeout_s), sock_connect=CONNECT_TIMEOUT_MS / 1_000
+    )
+    async with aiohttp.ClientSession(connector=connector) as session:
+        client = RpcClient(session, plan.url, time_limits=time_limits)
         chain_info = await fetch_chain_info(client, funded)
         with _with_error_context("no load was sent, because its preparation failed"):
             load = await prepare(client, plan, chain_info, progress)

@@ -170,7 +170,10 @@ def spread_senders(count: int, shards: Sequence[ShardId], shards_min: int) -> di
     Raises Rejected with fewer than `shards_min` shards.
     """
     if len(shards) < shards_min:
-        raise Rejected(f"this load needs {shards_min} shards that each have a funded account")
+        raise Rejected(
+            f"this load needs {shards_min} shards that each have a funded account,"
+            f" but the node has {len(shards)}; without --cross-shard, one is enough"
+        )
     return spread(max(count, len(shards)), shards)
 
 

@@ -219,10 +219,11 @@ def test_full_blocks_come_sooner_unless_the_pace_or_the_gas_is_chosen(tmp_path, 
     assert ("enough for 21,300 payments a second" in said) == bool(full_ms)
 
 
-def test_a_chosen_pace_also_holds_for_the_full_blocks_of_a_base_file(tmp_path):
+@pytest.mark.parametrize("flag", ["--min-epoch-ms=500", "--gas-limit=8000000"])
+def test_a_chosen_pace_or_gas_also_holds_for_the_full_blocks_of_a_base_file(tmp_path, flag):
     (tmp_path / "base.json").write_bytes(text(min_epoch_ms=500, full_epoch_ms=100))
-    _, _, genesis = run(tmp_path, "--base", str(tmp_path / "base.json"), "--min-epoch-ms", "900")
-    assert genesis.shortest_epoch_ms == 900
+    _, _, genesis = run(tmp_path, "--base", str(tmp_path / "base.json"), flag)
+    assert genesis.shortest_epoch_ms == 500
 
 
 def test_a_new_chain_has_steady_fees_and_ethereums_pace_and_says_so(tmp_path):

@@ -192,6 +192,7 @@ def test_the_live_page_shows_the_members_and_what_circulates(toolbox, tmp_path):
     ]
     code, said = run_script(
         "new_genesis",
+        "--shards=4",
         "--chain-id",
         4242,
         "--fund",

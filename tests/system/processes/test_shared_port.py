@@ -35,7 +35,7 @@ CHAIN_ID = 77_077
 def cluster(tmp_path_factory):
     folder = tmp_path_factory.mktemp("cluster")
     flags = "--chain-id", str(CHAIN_ID), "--faucet", "--base", "devnet", "--keep-accounts"
-    genesis = new_genesis(folder / "chain.json", *flags)
+    genesis = new_genesis(folder / "chain.json", "--shards", "4", *flags)
     with RunningCluster(folder / "data", "--genesis", genesis, "--gateways", "3") as running:
         yield running
 

@@ -167,7 +167,13 @@ def test_a_keyless_deployment_runs_once_under_any_key_and_after_a_split(tmp_path
 def test_a_faucet_pays_on_a_chain_whose_id_looks_like_that_of_a_key(tmp_path):
     chain_id = 11_297_108_109
     genesis = new_genesis(
-        tmp_path / "mine.json", "--chain-id", str(chain_id), "--faucet", "--base", "devnet"
+        tmp_path / "mine.json",
+        "--chain-id",
+        str(chain_id),
+        "--faucet",
+        "--base",
+        "devnet",
+        "--shards=4",
     )
     with RunningCluster(tmp_path / "data", "--genesis", genesis) as cluster:
         w3 = cluster.web3()

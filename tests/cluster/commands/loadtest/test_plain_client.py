@@ -33,19 +33,23 @@ def ask_twice(response, *, closes=False, path=""):
     heads, connections = [], []
 
     async def serve(reader, writer):
-        connections.append(writer)
+        connections.append(asyncio.current_task())
         while request := await reader.read(1_000):
             heads.append(request.partition(b"\r\n")[0])
             writer.write(response)
             if closes:
                 break
         writer.close()
+        await writer.wait_closed()
 
     async def run():
         async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
             url = f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}{path}"
-            with fastest_client(RpcClient(None, url)) as client:
-                return [await client.call("eth_chainId") for _ in range(2)]
+            try:
+                with fastest_client(RpcClient(None, url)) as client:
+                    return [await client.call("eth_chainId") for _ in range(2)]
+            finally:
+                await asyncio.gather(*connections)
 
     return asyncio.run(run()), heads, len(connections)
 
@@ -90,3 +94,26 @@ def test_a_bad_answer_is_named(response, kind, words):
 def test_other_urls_keep_the_ordinary_client(url, is_plain):
     with fastest_client(RpcClient(None, url)) as client:
         assert isinstance(client, PlainClient) == is_plain
+
+
+def test_requests_beyond_the_most_connections_wait_for_one():
+    connections = []
+
+    async def serve(reader, writer):
+        connections.append(asyncio.current_task())
+        while await reader.read(1_000):
+            writer.write(SIZED)
+        writer.close()
+        await writer.wait_closed()
+
+    async def run():
+        async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
+            client = PlainClient(
+                RpcClient(None, f"http://127.0.0.1:{server.sockets[0].getsockname()[1]}"), 3
+            )
+            results = await asyncio.gather(*(client.call("eth_chainId") for _ in range(20)))
+            client.close()
+            await asyncio.gather(*connections)
+            return results
+
+    assert (asyncio.run(run()), len(connections)) == (["0x7"] * 20, 3)

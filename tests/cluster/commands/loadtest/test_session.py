@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from unittest.mock import AsyncMock
 
 import pytest
@@ -218,3 +219,14 @@ def test_wallets_say_which_method_a_node_lacks():
     report = _load(node, FUNDED[:1], probes=0, as_wallets=True)
     assert report.errors == {"a wallet's read: eth_maxPriorityFeePerGas: no such method": 12}
     assert (report.committed, report.skipped) == (0, 120)
+
+
+def test_a_node_that_hangs_ends_the_test_after_its_timeout(monkeypatch):
+    async def hang(_request):
+        await asyncio.sleep(3_600)
+
+    monkeypatch.setattr("cluster.commands.loadtest.session.REQUEST_TIMEOUT_S", 0)
+    node = _node(1)
+    node.serve = hang
+    with pytest.raises(Unavailable, match="Timeout"):
+        _load(node, FUNDED, timeout_s=0.1)
