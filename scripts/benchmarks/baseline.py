@@ -27,14 +27,15 @@ def checked_out(commit: str | None) -> Iterator[Path]:
             for name in FOLDERS:
                 shutil.copytree(ROOT / name, folder / name, symlinks=True)
         else:
-            with tarfile.open(fileobj=io.BytesIO(_archive(commit))) as archive:
+            with tarfile.open(fileobj=io.BytesIO(archive_of(commit))) as archive:
                 archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since 3.11.4
                 archive.extractall(folder)  # noqa: S202 - the repository's own files
         compileall.compile_dir(folder, quiet=1)  # or else each of its processes does it
         yield folder
 
 
-def _archive(commit: str) -> bytes:
+def archive_of(commit: str) -> bytes:
+    """Return a tar file of the node's code at `commit`. Raises InvalidInput, Unavailable."""
     command = ["git", "archive", "--end-of-options", commit, *FOLDERS]
     try:
         done = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)

@@ -78,6 +78,10 @@ def benchmark(name: str) -> Callable[[Callable[..., None]], click.Command]:
     def decorate(measure: Callable[..., None]) -> click.Command:
         @wraps(measure)
         def run(json_path: Path | None, **options: Any) -> None:
+            if json_path and not json_path.parent.is_dir():
+                raise click.BadParameter(
+                    f"there is no folder {json_path.parent}", param_hint="--json"
+                )
             results, machine = Results(), describe_machine()
             console.print(", ".join(machine.values()), style="dim", soft_wrap=True)
             is_sound = False

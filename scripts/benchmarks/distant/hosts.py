@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import subprocess
 import sys
 import time
@@ -38,16 +37,19 @@ def running_hosts(
         def start(host: int, *words: str) -> subprocess.Popen[bytes]:
             return network.run(host, [*command, *words], cwd=homes[host], stdout=log, stderr=log)
 
-        homes[1].mkdir()
+        for home in homes.values():
+            home.mkdir()
         (homes[1] / "chain.json").write_bytes(genesis)
-        options = "--genesis=chain.json", f"--slaves={slaves}"
+        bundle = f"--bundle={folder / 'cluster.tgz'}"
+        options = "--genesis=chain.json", f"--slaves={slaves}", bundle
         if start(1, "new-cluster", *options, *map(address, homes)).wait():
             raise Unavailable(with_output("the hosts have no configuration:", folder / "output"))
-        for host in network.hosts[1:]:
-            shutil.copytree(homes[1], homes[host])
         hosts = [
             LocalCluster(
-                f"http://{address(host)}:8545", start(host, "run-host").pid, (), home / "data"
+                f"http://{address(host)}:8545",
+                start(host, "run-host", bundle).pid,
+                (),
+                home / "data",
             )
             for host, home in homes.items()
         ]

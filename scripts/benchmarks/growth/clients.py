@@ -22,7 +22,7 @@ from typing import Any, Final, NamedTuple
 import aiohttp
 import uvloop
 
-from benchmarks.growth.setting import REQUESTS_PER_GATEWAY, Setting, Style
+from benchmarks.growth.setting import REQUESTS_PER_GATEWAY, WALLETS_MAX, Setting, Style
 from benchmarks.ordinary.keys import wallet_of
 from cluster.access.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.commands.loadtest.plain_client import PlainClient
@@ -151,7 +151,7 @@ async def _send(
     if job.number >= senders:
         await asyncio.Event().wait()
     async with aiohttp.ClientSession() as session:
-        clients = [PlainClient(RpcClient(session, url)) for url in urls]
+        clients = [PlainClient(RpcClient(session, url), WALLETS_MAX) for url in urls]
         works: list[Coroutine[None, None, None]]
         if setting.style is Style.WALLETS:
             wallets = Wallets(unsent, clients, setting.factor or 1)

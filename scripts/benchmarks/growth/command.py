@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Sequence
 from itertools import product
 from typing import Any, Final
 
 import click
 
+from benchmarks.baseline import archive_of
 from benchmarks.growth import tables
 from benchmarks.growth.running import Run, least_factor, measure, run_once
 from benchmarks.growth.setting import (
@@ -102,6 +104,8 @@ def growth(results: Results, anvil: bool, no_check: bool, **options: Any) -> Non
     """
     shapes, runs = _shapes(options), _Runs(results)
     commits = [options["commit"], *filter(None, [options["baseline"]])]
+    for commit in filter(None, commits):
+        archive_of(commit)  # a mistake shouldn't show only after minutes
     rows: list[tables.Row] = []
     true_rows: list[tuple[Run, Run]] = []
     for name, style in product(options["load_values"], map(Style, options["style_values"])):
@@ -171,16 +175,17 @@ class _Runs:
     def compare(self, settings: Sequence[Setting]) -> list[tables.Row]:
         """Return the rows of a base and of the run that is compared with it, unless they were returned before."""
         new = [setting for setting in dict.fromkeys(settings) if setting not in self._done]
-        base, *_ = runs = [self._run(setting) for setting in settings]
-        if base is None:
+        if (base := self._run(settings[0])) is None:
             return []
-        if settings[0] in new and base.counted.busiest < BASE_BUSY_MIN:
+        busy = max(
+            base.counted.busiest, base.counted.cores / (base.setting.shape.cores or math.inf)
+        )
+        if settings[0] in new and busy < BASE_BUSY_MIN:
             self._results.misses.append(
                 f"{tables.describe(base.setting)} is no fair base: no process used more than "
-                f"{base.counted.busiest:.0%} of a core"
+                f"{busy:.0%} of a core; raise --backlog"
             )
-        found = dict(zip(settings, runs, strict=True))
-        return [tables.Row(run, base) for setting in new if (run := found[setting])]
+        return [tables.Row(run, base) for setting in new if (run := self._run(setting))]
 
     def beside_anvil(self, base: Setting) -> list[tuple[Run, Run]]:
         """Return one shard and anvil in true time, unless either has failed."""
@@ -214,7 +219,7 @@ class _Runs:
                 run = self._done[setting] = (run_once if may_share_cores else measure)(setting)
             except (Rejected, Unavailable) as error:
                 self._results.flaws.append(f"{tables.describe(setting)}: {error}")
-                console.print(self._results.flaws[-1], style="red", markup=False)
+                console.print(f"{tables.describe(setting)}: failed", style="dim")
             else:
                 self._saved.append(run)
                 console.print(tables.progress_line(run), style="dim", markup=False, soft_wrap=True)

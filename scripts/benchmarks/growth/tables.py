@@ -47,7 +47,7 @@ def _cluster(row: Row) -> str:
     setting = row.run.setting
     shape = setting.shape
     words = {
-        f"{shape.cores} cores": shape.cores,
+        counted(shape.cores or 0, "core"): shape.cores,
         f"{shape.replicas} replicas": shape.replicas > 1,
         counted(shape.followers, "follower"): shape.followers,
         f"{shape.round_trip_ms} ms apart": shape.round_trip_ms is not None,

@@ -30,7 +30,7 @@ class Watcher:
 
     def __init__(self, setting: Setting, nodes: Nodes, clients: Clients) -> None:
         self.samples: Final[list[Sample]] = []
-        """They begin with the first block that has transactions."""
+        """A sample for every block, from the first that has transactions."""
         self.first: int | None = None
         """The index of the sample from which the rate counts."""
         self.is_settled = False

@@ -38,13 +38,13 @@ class Allocation:
         """Uniswap's router, if there are pairs."""
         self._pairs = 0
 
-    def genesis(self, shards: int) -> bytes:
-        """Return the genesis file.
+    def genesis(self, shards: int, **fields: int) -> bytes:
+        """Return the genesis file, in which `fields` replace the devnet's.
 
         With fewer shards than the pairs were dealt out to, each shard has more of them.
         """
         alloc = {data(address): account for address, account in self._accounts.items()}
-        return orjson.dumps(CHAIN | {"shard_count": shards, "alloc": alloc})
+        return orjson.dumps(CHAIN | fields | {"shard_count": shards, "alloc": alloc})
 
     def new_address(self) -> Recipient:
         return Recipient(self._random.randbytes(RECIPIENT_BYTES))

@@ -104,5 +104,8 @@ def traffic_of(
 ) -> Traffic | DeployedTraffic:
     """Return the transaction generator for `load` among `users`. A best case has more contracts for more `shards`."""
     if load.dapp is None:
-        return Traffic(load, shards, users)
+        fields = {"min_epoch_ms": min_epoch_ms, "gas_limit": gas_limit}
+        return Traffic(
+            load, shards, users, **{name: own for name, own in fields.items() if own is not None}
+        )
     return DeployedTraffic(load, load.dapp, users[: load.dapp.users_max], min_epoch_ms, gas_limit)

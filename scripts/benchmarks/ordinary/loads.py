@@ -133,7 +133,9 @@ class Order(NamedTuple):
 class Traffic:
     """A best case among certain users. The same arguments give the same genesis file and the same transactions."""
 
-    def __init__(self, load: Load, shards: int, users: Sequence[Recipient]) -> None:
+    def __init__(self, load: Load, shards: int, users: Sequence[Recipient], **fields: int) -> None:
+        """`fields` replace those of the devnet's genesis file."""
+        self._fields: Final = fields
         self.load: Final = load
         self.users: Final = users
         self._shards: Final = shards
@@ -153,7 +155,7 @@ class Traffic:
 
     def genesis(self, shards: int, code: Path = ROOT) -> bytes:
         """Return the genesis file, which is the devnet's with other accounts, whatever `code` will run it."""
-        return self.allocation.genesis(shards)
+        return self.allocation.genesis(shards, **self._fields)
 
     async def set_up(self, client: RpcClient) -> None:
         """Do nothing, because the genesis file has all contracts."""

@@ -11,35 +11,57 @@ from pathlib import Path
 import pytest
 from benchmarks.report.command import write_manual, write_report
 from benchmarks.report.contents import SOURCES, command_of
-from benchmarks.report.derived import break_even_module, cores_part, derived_parts, headlines
+from benchmarks.report.derived import break_even_module, derived_parts, headlines
 from benchmarks.report.manual import (
     BREAK_EVEN,
+    CHART,
     PAGE,
     PART,
-    PICTURES,
     README,
     markdown,
     parts_of,
     rows_of,
     tables_of,
 )
-from benchmarks.report.stamp import commit_in, find_stamp_error, machine_of, stamped
+from benchmarks.report.stamp import (
+    code_of,
+    commit_of,
+    find_stamp_error,
+    machine_of,
+    require_committed,
+    short_hash,
+    stamped,
+)
 from benchmarks.results import Figures, describe_machine
 
 from cluster import ROOT
 from quarkparsec.errors import InvalidInput, Rejected
-from quarkparsec.versions import RELEASE
+from tests.needs import HISTORY
 
 TEXT = (ROOT / PAGE).read_text()
-RATES = [("payments", "60", "2,222", "3,333", "4,444"), ("swaps", "58", "999", "888", "777")]
+RELEASE = "0.10.0"
+GROWTH = "load", "style", "slaves", "committed/s", "× one shard", "cores used", "slowdown"
 RUNS = {
-    "sustained": [
-        Figures("rates", ("load", "seconds", "committed/s", "one shard/s", "anvil/s"), RATES)
+    "growth": [
+        Figures(
+            "real processes in slowed time",
+            GROWTH,
+            [
+                ("coin", "wallets", "1", "1,000", "1.00", "1.5", "2"),
+                ("coin-spread", "wallets", "4", "~2,222", "2.22", "5.5", "5"),
+                ("coin-spread", "wallets", "16", "3,333", "3.33", "9.9", "16"),
+            ],
+        ),
+        Figures(
+            "beside anvil",
+            ("load", "style", "one shard/s", "anvil/s"),
+            [("coin", "wallets", "999", "888")],
+        ),
+        Figures("the check", ("time", "error"), [("true", ""), ("slowed", "-7%")]),
     ],
     "against-anvil": [
-        Figures("rates", ("load", "QuarkParsec/s"), [("payment", "1,111")]),
-        Figures("CPU", ("load", "QuarkParsec"), [("payment", "7")]),
-        Figures("bursts", ("load", "seconds"), [("payment", "1")]),
+        Figures("rates", ("load", "QuarkParsec/s"), [("a read", "1,111")]),
+        Figures("CPU", ("load", "QuarkParsec"), [("a read", "7")]),
     ],
     "cluster": [
         Figures(
@@ -62,28 +84,32 @@ RATE = re.compile(
 @pytest.fixture(autouse=True)
 def machine(monkeypatch) -> dict[str, str]:
     """Measurements are stamped with the page's main machine, until a test changes this."""
-    facts = {"date": describe_machine()["date"], "cpu": machine_of(parts_of(TEXT)["sustained"])}
+    facts = {"date": describe_machine()["date"], "cpu": machine_of(parts_of(TEXT)["growth"])}
     monkeypatch.setattr("benchmarks.report.stamp.describe_machine", facts.copy)
     return facts
 
 
+def git(root: Path, *words: str) -> str:
+    who = "-c", "user.name=test", "-c", "user.email=test@example.org"
+    return subprocess.check_output(
+        [shutil.which("git"), *who, *words], cwd=root, text=True
+    ).strip()
+
+
 @pytest.fixture
-def root(tmp_path: Path) -> Path:
-    """A copy of what the report writes."""
-    for path in (PAGE, README, BREAK_EVEN):
+def root(tmp_path: Path, monkeypatch) -> Path:
+    """A repository with a copy of what the report writes. Its one commit is a release."""
+    if shutil.which("git") is None:
+        pytest.skip("needs git")
+    for path in (PAGE, README, BREAK_EVEN, CHART):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(ROOT / path, tmp_path / path)
+    (tmp_path / "CHANGELOG.md").write_text(f"## {RELEASE} - 2000-01-01\n")
+    git(tmp_path, "init", "--quiet")
+    git(tmp_path, "add", ".")
+    git(tmp_path, "commit", "--quiet", "--message", "Release")
+    monkeypatch.setattr("benchmarks.report.stamp.ROOT", tmp_path)
     return tmp_path
-
-
-def model(title: str, **loads: tuple[int, ...]) -> Figures:
-    """A table of the model, from each load's rates on 1, 2, 4 and 16 slaves."""
-    rows = [
-        (load, str(slaves), f"{rate:,}")
-        for load, rates in loads.items()
-        for slaves, rate in zip((1, 2, 4, 16), rates, strict=True)
-    ]
-    return Figures(title, ("load", "slaves", "committed/s"), rows)
 
 
 def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Path) -> None:
@@ -93,16 +119,22 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     assert PART.sub("", page) == PART.sub("", TEXT)
     assert PART.sub("", readme) == PART.sub("", (ROOT / README).read_text())
     changed = {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]}
-    assert changed == {"summary", "sustained", "throughput", "latency"}
+    assert changed == {"summary", "growth", "anvil", "check", "requests", "latency"}
     assert find_stamp_error(parts_of(page)["latency"], "cluster --now", RELEASE) is None
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
-    assert list(tables_of(parts_of(page)["throughput"])) == ["rates", "CPU"]
-    rates = "| 4 shards | 1 shard | anvil |\n|---|--:|--:|--:|\n"
-    rates += "| payments | 2,222 | 3,333 | 4,444 |\n| swaps | 999 | 888 | 777 |\n\n"
+    assert list(tables_of(parts_of(page)["requests"])) == ["CPU"]
+    label = "| transfers of a stablecoin, from wallets |"
     for derived in parts_of(readme)[""], parts_of(page)["summary"]:
-        assert rates in derived
+        assert f"{label} 999 | 888 |\n" in derived
+        assert (
+            f"{label} 1,000 (1.5 cores) | ~2,222 (**2.2 ×**, 5.5 cores) | 3,333 (**3.3 ×**"
+            in derived
+        )
+        assert "in slowed time | one shard | 4 slaves | 16 slaves |" in derived
         assert "a receipt takes 44 ms." in derived
-        assert machine_of(parts_of(page)["sustained"]).partition(" cores")[0] in derived
+        assert machine_of(parts_of(page)["growth"]).partition(" cores")[0] in derived
+    assert "differs by -7%" in parts_of(page)["summary"]
+    assert parts_of(readme)[""].startswith(f"Release {RELEASE}, on ")
 
 
 def test_the_page_names_its_machine_once_and_a_part_from_another_one_says_so(
@@ -118,88 +150,94 @@ def test_the_page_names_its_machine_once_and_a_part_from_another_one_says_so(
     assert parts["latency"].endswith("**Measured on another machine:** Z80, 8 cores.\n\n")
     assert "44 ms (on another machine)." in parts["summary"]
     assert find_stamp_error(parts["latency"], "cluster", RELEASE) is None
-    parts = measure("sustained")
+    parts = measure("growth")
     assert "**The machine:** Z80, 8 cores." in parts["summary"]
-    assert "another machine" not in parts["latency"] + parts["sustained"]
-    assert parts["gas"].endswith(f"|\n\n**Measured on another machine:** {old}.\n\n")
-
-
-def test_the_summary_and_the_readme_call_the_model_unconfirmed_and_show_its_check(
-    root: Path,
-) -> None:
-    headings = "load", "slaves", "multiple of", "model", "real"
-    rows = [("coin", "2", "the rate", "1.90", "1.10"), ("coin", "2", "the time", "7.77", "8.88")]
-    tables = [model("a model", coin=(10, 19, 30, 90)), Figures("errors", headings, rows)]
-    write_manual(root, "scale", SOURCES["scale"], tables)
-    page, readme = (parts_of((root / path).read_text()) for path in (PAGE, README))
-    for derived in page["summary"], readme[""]:
-        assert "| coin | 1.9 × | 3.0 × | 9.0 × |" in derived
-        assert re.search(
-            r"unconfirmed: 2 real slaves.* 1.10 × where it predicts 1.90 ×, for \w", derived
-        )
+    assert "another machine" not in parts["latency"] + parts["growth"]
+    assert parts["dapps"].endswith(f"|\n\n**Measured on another machine:** {old}.\n\n")
 
 
 @pytest.mark.parametrize(
     ("coin", "cores"),
     [
-        ((1_000, 1_200, 1_500, 3_000), 3),
-        ((1_000, 1_190, 1_500, 3_000), 6),
-        ((1_000, 1_300, 1_100, 3_000), 24),
-        ((1_000, 1_300, 1_500, 900), None),
+        ((1.2, 1.5, 3.0), 2),
+        ((1.19, 1.5, 3.0), 4),
+        ((1.3, 1.1, 3.0), 12),
+        ((1.3, 1.5, 0.9), None),
     ],
 )
-def test_shards_pay_from_the_size_from_which_on_the_median_dapp_gains_a_fifth(
-    root: Path, coin: tuple[int, ...], cores: int | None
+def test_shards_pay_from_the_size_from_which_on_the_median_load_gains_a_fifth(
+    root: Path, coin: tuple[float, ...], cores: int | None
 ) -> None:
-    linear = (10, 20, 40, 160)
-    dapps = model("a model", mint=(500, 400, 400, 400), coin=coin, ether=linear)
-    best = model("best cases", token=linear, pairs=linear)
-    write_manual(root, "scale", SOURCES["scale"], [dapps, best])
+    rows = [("1", "2 cores", "1.00")] * 9
+    for own in (0.5, 0.5, 0.5), coin, (2, 4, 9):
+        rows += [
+            ("2", f"{size} cores", f"{gain:.2f}")
+            for size, gain in zip((2, 4, 12), own, strict=True)
+        ]
+    table = Figures("real processes", ("slaves", "with", "× one shard"), rows)
+    write_manual(root, "growth", SOURCES["cores"], [table])
     assert runpy.run_path(str(root / BREAK_EVEN))["BREAK_EVEN_CORES"] == cores
-    page, readme = (parts_of((root / each).read_text()) for each in (PAGE, README))
-    words = f"shards pay from {cores} cores on" if cores else "shards don't pay"
-    assert words in page["cores"]
-    assert "| coin | " + " | ".join(f"{rate / 1_000:.1f} ×" for rate in coin[1:]) in readme[""]
-    assert "| token |" not in readme[""]
-    assert f"| 4 | 6 | {coin[2] / 1_000:.2f} |" in page["cores"]
+    words = f"Shards pay from {cores} cores on" if cores else "Shards don't pay"
+    assert words in parts_of((root / PAGE).read_text())["break-even"]
 
 
-@pytest.mark.skipif(shutil.which("git") is None, reason="needs git")
-def test_a_stamp_names_the_commit_and_says_if_the_code_differs_from_it(
-    root: Path, monkeypatch
-) -> None:
-    def git(*words: str) -> str:
-        who = "-c", "user.name=test", "-c", "user.email=test@example.org"
-        return subprocess.check_output([shutil.which("git"), *who, *words], cwd=root, text=True)
-
-    monkeypatch.setenv("GIT_CEILING_DIRECTORIES", str(root.parent))
-    monkeypatch.setattr("benchmarks.report.stamp.ROOT", root)
-    assert commit_in(root) == ""
-    git("init", "--quiet")
-    git("add", ".")
-    git("commit", "--quiet", "--message", "Begin")
-    commit = git("rev-parse", "HEAD")[:8]
+def test_a_stamp_names_the_code_that_has_run(root: Path) -> None:
+    release = git(root, "rev-parse", "HEAD")[:8]
+    (root / "CHANGELOG.md").write_text(f"## Unreleased\n## {RELEASE} - 2000-01-01\n")
+    git(root, "commit", "--quiet", "--all", "--message", "Go on")
     for path in (PAGE, README, BREAK_EVEN):
         (root / path).write_text("new figures")
-    assert f", commit {commit}.\n" in stamped("gas", "")
+    require_committed(root)
+    present, earlier = stamped("growth", "|\n"), stamped(f"growth --commit {release}", "|\n")
+    assert (code_of(present), commit_of(present)) == (
+        f"Unreleased code after {RELEASE}",
+        git(root, "rev-parse", "HEAD")[:8],
+    )
+    assert (code_of(earlier), commit_of(earlier)) == (f"Release {RELEASE}", release)
+    assert [find_stamp_error(part, "growth", RELEASE) for part in (present, earlier)] == [
+        None,
+        None,
+    ]
+
+
+def test_code_that_no_commit_of_the_history_has_gets_no_figures(root: Path) -> None:
+    elsewhere = git(root, "commit-tree", "-m", "Elsewhere", "HEAD^{tree}")
+    with pytest.raises(InvalidInput, match="isn't in the history"):
+        short_hash(root, elsewhere)
     (root / "cluster" / "faster.py").touch()
-    assert commit_in(root) == f", commit {commit} with changes"
+    with pytest.raises(InvalidInput, match="commit the code first"):
+        require_committed(root)
+    assert (
+        find_stamp_error(stamped("gas", "|\n"), "gas", RELEASE)
+        == "it was measured with code that no commit has"
+    )
 
 
-def test_a_benchmarks_picture_goes_into_the_manual(root: Path, monkeypatch) -> None:
-    def run(command: str, folder: Path) -> list[Figures]:
-        (folder / command.split()[-1]).write_text("<svg/>")
-        return [model("a model", payments=(1, 2, 3, 4))]
+@HISTORY.unless(shutil.which("git") and (ROOT / ".git").exists())
+def test_every_table_names_a_commit_of_the_history() -> None:
+    commits = {commit_of(part) for part in parts_of(TEXT).values()} - {None}
+    assert commits
+    assert {short_hash(ROOT, commit)[:8] for commit in commits} == commits
 
+
+def test_the_chart_is_drawn_from_the_page_and_only_growth_takes_an_earlier_commit(
+    root: Path, monkeypatch
+) -> None:
+    def run(command: str, _folder: Path) -> list[Figures]:
+        commands.append(command)
+        return RUNS[command.split()[0]]
+
+    commands, commit = [], git(root, "rev-parse", "HEAD")[:8]
     monkeypatch.setattr("benchmarks.report.command.run", run)
-    (root / PICTURES).mkdir()
-    write_report(root, {"scale": SOURCES["scale"]})
-    assert (root / PICTURES / "scale.svg").read_text() == "<svg/>"
-    assert "(pictures/scale.svg)" in TEXT
+    (root / CHART).unlink()
+    write_report(root, {name: SOURCES[name] for name in ("growth", "cluster")}, commit)
+    assert "transfers of a stablecoin, from wallets" in (root / CHART).read_text()
+    assert [command.endswith(f"--commit {commit}") for command in commands] == [True, False]
+    assert f"(pictures/{CHART.name})" in TEXT
 
 
 def test_a_benchmark_without_its_table_keeps_its_figures(root: Path) -> None:
-    with pytest.raises(Rejected, match="no table for the part 'throughput'"):
+    with pytest.raises(Rejected, match="no table for the part 'requests'"):
         write_manual(root, "against-anvil", SOURCES["against-anvil"], RUNS["cluster"])
     assert (root / PAGE).read_text() == TEXT
 
@@ -217,8 +255,7 @@ def test_the_report_has_written_every_set_of_figures_since_the_last_release() ->
     assert faults == {}, f"run `scripts/bench report {' '.join(faults)}` on an idle machine"
 
 
-def test_figures_that_are_typed_in_corrected_or_old_are_found(monkeypatch) -> None:
-    monkeypatch.setattr("benchmarks.report.stamp.RELEASE", "0.10.0")
+def test_figures_that_are_typed_in_corrected_or_old_are_found(root: Path) -> None:
     part = stamped("gas", "| loop | 0.77 |\n")
     assert [find_stamp_error(part, "gas", each) for each in ("0.9.0", "0.10.0", "0.11.0")] == [
         None,
@@ -283,8 +320,7 @@ def test_the_readme_shows_the_figures_of_the_page() -> None:
     assert parts_of((ROOT / README).read_text()) == {"": headlines(TEXT)}
 
 
-def test_the_page_and_the_node_have_the_cores_that_follow_from_the_model() -> None:
-    assert parts_of(TEXT)["cores"] == cores_part(TEXT)
+def test_the_page_and_the_node_have_the_cores_that_follow_from_the_measurements() -> None:
     assert parts_of(TEXT) == derived_parts(TEXT)
     assert (ROOT / BREAK_EVEN).read_text() == break_even_module(TEXT)
 

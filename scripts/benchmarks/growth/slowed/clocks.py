@@ -24,7 +24,7 @@ import uvloop
 FILE: Final = "slowed-time"
 """The name of the shared file, which stands beside the copy. It has three doubles."""
 SINCE_S, FACTOR, SYNC_S = range(3)
-"""Their places: the true monotonic time from which clocks are slowed, by how much, and the time of a disk's sync."""
+"""The doubles: the true monotonic time from which clocks are slowed, by how much, and the time of a disk's sync."""
 
 _Stretch = Callable[[Any], Any]
 

@@ -25,6 +25,8 @@ TICK_S: Final = 0.002
 """The true time between two decisions. Linux updates another process's CPU clock only every few milliseconds."""
 SAVED_S_MAX: Final = 0.002
 """The CPU time that a process may save up. It makes up for waiting until a true core is free."""
+HOST_SAVED_S_MAX: Final = 0.01
+"""The CPU time that a host may save up for each core, so that its processes' slices of time may overlap."""
 SEARCH_S: Final = 0.5
 """The true time between two searches for new processes, such as a slave's sandboxes."""
 
@@ -33,7 +35,7 @@ class Host(NamedTuple):
     """The processes of one seeming machine."""
 
     pids: Collection[int]
-    """Their descendants belong to it, too."""
+    """Processes that belong to the host, with all their descendants."""
     cores: float = math.inf
 
 
@@ -63,7 +65,7 @@ class Shares:
 
     def __init__(self, factor: float, cores: float) -> None:
         self._all: Final = (
-            TokenBucket(cores / factor, cores * SAVED_S_MAX) if math.isfinite(cores) else None
+            TokenBucket(cores / factor, cores * HOST_SAVED_S_MAX) if math.isfinite(cores) else None
         )
         self._buckets: Final = defaultdict[Threads, TokenBucket](
             lambda: TokenBucket(1 / factor, SAVED_S_MAX)

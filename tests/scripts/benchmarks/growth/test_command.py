@@ -57,7 +57,7 @@ def test_the_base_is_one_unspread_shard_that_runs_once_for_each_load_and_style(b
     assert len(settings) == len(set(settings)) == 7
 
 
-@pytest.mark.parametrize(("cores", "factors"), [(8, [1, 1]), (7, [1, 2, 2])])
+@pytest.mark.parametrize(("cores", "factors"), [(8, [1, 1]), (7, [1, 2, 2, 1])])
 def test_time_is_true_with_a_core_for_each_process_and_the_client(bench, cores, factors):
     status, said, _, settings = bench("--slaves 4", cores)
     assert (status, [setting.factor for setting in settings]) == (0, factors)
@@ -80,10 +80,11 @@ def test_few_cores_are_shared_by_what_the_launcher_chooses(bench):
     ]
 
 
-def test_a_baseline_has_a_base_of_its_own(bench):
+def test_a_baseline_has_a_base_of_its_own(bench, monkeypatch):
     def change(setting):
         return {"per_s": 500} if setting.commit and setting.shape == ONE_SHARD else {}
 
+    monkeypatch.setattr(command, "archive_of", len)
     _, _, (rows,), _ = bench("--baseline abc --no-check", change=change)
     assert [(row["commit"], row["× one shard"]) for row in rows] == [
         ("", "1.00"),
@@ -159,3 +160,17 @@ def test_real_processes_commit_a_load_in_slowed_time(tmp_path, options):
     assert run["counted"]["per_s"] > 0
     assert run["counted"]["seconds"] >= 1
     assert (run["counted"]["followers_per_s"] > 0) == ("followers" in options)
+
+
+def test_an_unknown_baseline_is_refused_before_any_run(bench):
+    status, said, _, settings = bench("--baseline no-such-commit")
+    assert (status != 0, settings, "no-such-commit" in said or "needs git" in said) == (
+        True,
+        [],
+        True,
+    )
+
+
+def test_a_base_whose_processes_fill_their_only_core_is_fair(bench):
+    status, *_ = bench("--cores 1 --no-check", change=lambda _: {"busiest": 0.6, "cores": 1})
+    assert status == 0

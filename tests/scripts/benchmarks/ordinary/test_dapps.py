@@ -41,8 +41,9 @@ def test_the_chain_is_that_of_new_genesis_and_its_users_have_only_ether(tmp_path
     assert added == {data(each): ["balance"] for each in (DEPLOYER.recipient, *USERS[:3])}
 
 
-def test_a_chain_can_have_another_pace_and_gas_limit():
-    traffic = traffic_of(LOADS["ether"], 1, USERS[:3], min_epoch_ms=0, gas_limit=2**26)
+@pytest.mark.parametrize("name", ["ether", "pay"])
+def test_a_chain_can_have_another_pace_and_gas_limit(name):
+    traffic = traffic_of(LOADS[name], 1, USERS[:3], min_epoch_ms=0, gas_limit=2**26)
     genesis = parse_genesis(traffic.genesis(1))
     assert (genesis.min_epoch_ms, genesis.rules.gas_limit) == (0, 2**26)
 
