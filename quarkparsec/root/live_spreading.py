@@ -16,6 +16,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.primitives.effects import Effects
 from quarkparsec.primitives.store import Reader, WriteBatch
+from quarkparsec.root.load.fullness import least_interval_ms
 from quarkparsec.root.shard_tracker import ShardTracker
 from quarkparsec.root.store import EXEMPT_ROW
 from quarkparsec.types import RECIPIENT_BYTES, Address, Recipient, ShardId
@@ -187,7 +188,7 @@ class Spreader:
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """
-        least = max(QUOTA_MIN, SLOTS_PER_MS * self._genesis.min_epoch_ms)
+        least = max(QUOTA_MIN, SLOTS_PER_MS * least_interval_ms(self._genesis, head))
         least *= IDLE_FACTOR if self._committed_ms >= (self._busy_ms or 0) + IDLE_MS else 1
         by_time = SLOTS_PER_MS * self._interval_ms * (head.shard_count if progress.is_plain else 1)
         return int(min(QUOTA_MAX, max(least, min(by_time, head.header.gas_used / GAS_PER_SLOT))))

@@ -58,7 +58,7 @@ from quarkparsec.root.blocks import coinbase_home
 from quarkparsec.root.epoch_plan import EpochPlan, plan_epoch
 from quarkparsec.root.live_spreading import Spreader, shards_of_step
 from quarkparsec.root.load import leg_plan
-from quarkparsec.root.load.advice import FULL_SHARE
+from quarkparsec.root.load.fullness import least_interval_ms
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.rearrangement import Rearrangement
 from quarkparsec.root.rule_changes import RuleChanges
@@ -243,12 +243,12 @@ class Pace:
         )
 
     def committed(
-        self, now_ms: int, transactions: int, *, has_room: bool = True, is_full: bool = False
+        self, now_ms: int, transactions: int, *, has_room: bool = True, least_ms: int | None = None
     ) -> None:
         """Adapt the timing to a committed epoch with `transactions` transactions: set the interval to the next epoch,
         and after slow work, how long heavy transactions and lock escalations must wait.
 
-        `has_room`: whether the epoch's blocks were less than half full. `is_full`: whether any of them was full.
+        `has_room`: whether the epoch's blocks were less than half full. `least_ms` replaces `min_epoch_ms`.
         """
         left = max(0, self._confirmations - 1)
         self._confirmations = self._genesis.confirmations if transactions else left
@@ -262,7 +262,7 @@ class Pace:
         )
         took_ms = now_ms - self.opened_ms
         backlog_ms = _backlog_ms(transactions, took_ms) if has_room else 0
-        least_ms = self._genesis.shortest_epoch_ms if is_full else self._genesis.min_epoch_ms
+        least_ms = self._genesis.min_epoch_ms if least_ms is None else least_ms
         self._interval_ms = max(least_ms, busy_ms + backlog_ms)
         self.backlog_ms = max(backlog_ms, self._genesis.min_epoch_ms - BUSY_EPOCH_MS)
         reports, self._reports = self._reports, ()
@@ -319,12 +319,6 @@ class Pace:
             is_chosen = heartbeat_ms < POLLED_EPOCH_MS
             times_ms.append(beat_ms if is_chosen else max(beat_ms, self._quiet_until_ms))
         return min(times_ms, default=None)
-
-
-def has_full_shard(block: RootBlock) -> bool:
-    """Return whether any shard has filled its part of `block`. One busy contract does that while others idle."""
-    headers = [block.summaries[shard_id].shard_header() for shard_id in block.participants]
-    return any(header.gas_used >= FULL_SHARE * header.gas_limit for header in headers)
 
 
 def _backlog_ms(transactions: int, took_ms: int) -> int:
@@ -483,8 +477,8 @@ class Schedule:
             self._shards[shard_id].record_epoch(now_ms, now_ms - self.pace.opened_ms)
         count = sum(block.summaries[shard].transaction_count for shard in block.participants)
         has_room = block.demand == Demand.MET and 2 * block.gas_as_fullest < block.header.gas_limit
-        is_full = self._genesis.full_epoch_ms > 0 and has_full_shard(block)
-        self.pace.committed(now_ms, count, has_room=has_room, is_full=is_full)
+        least_ms = least_interval_ms(self._genesis, block)
+        self.pace.committed(now_ms, count, has_room=has_room, least_ms=least_ms)
         self.minute.committed(count, block.header.gas_used / block.header.gas_limit)
         self.minute.use_gas_limit(rules_after(self._genesis, block).gas_limit)
         # Gateways from before RUNS_ANYWHERE never send Hurry, and transactions that didn't fit the block must not be

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 
 import pytest
 
+from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading, Stage
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected
@@ -12,6 +13,8 @@ from quarkparsec.primitives.effects import Effects
 from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.live_spreading import EXEMPT_MAX, IDLE_MS, Spreader
 from quarkparsec.root.shard_tracker import ShardTracker
+from tests.chain.genesis_text import text
+from tests.root.load.test_fullness import block_with
 
 SLOT_MS = 0.5
 
@@ -20,7 +23,9 @@ SLOT_MS = 0.5
 def test_a_step_takes_less_time_than_the_transactions_and_is_never_empty(stage):
     for random in map(Random, range(100)):
         pace_ms, count = random.choice((20, 250, 500, 2_000)), random.choice((1, 4, 16, 64))
-        spreader = Spreader(SimpleNamespace(min_epoch_ms=pace_ms), MemoryStore(), Effects())
+        spreader = Spreader(
+            SimpleNamespace(min_epoch_ms=pace_ms, full_epoch_ms=0), MemoryStore(), Effects()
+        )
         shards, progress = ShardTracker(count, 1, Effects()), Spreading(bytes(20), 0, stage)
         for shard in shards:
             shards.include(shard, 0)
@@ -36,6 +41,16 @@ def test_a_step_takes_less_time_than_the_transactions_and_is_never_empty(stage):
             assert 0 < step_ms < epoch_ms
             now_ms += epoch_ms + step_ms
         assert spreader.next_step(head, shards, has_room=False).quota == 0
+
+
+@pytest.mark.parametrize(("used", "quota"), [(0, 300), (1_000, 90)])
+def test_a_step_is_smaller_if_full_blocks_come_sooner(used, quota):
+    genesis = parse_genesis(text(min_epoch_ms=500, full_epoch_ms=150))
+    spreader, head = Spreader(genesis, MemoryStore(), Effects()), block_with([used], [0])
+    head.header, head.shard_count = SimpleNamespace(gas_used=1), 1
+    head.spreading = head.spreading_under_way = Spreading(bytes(20), 0, Stage.CLEARING)
+    spreader.committed(1, head)
+    assert spreader.next_step(head, present(1), has_room=True).quota == quota
 
 
 def test_exemptions_are_limited_and_outlast_a_master():
@@ -64,7 +79,7 @@ def present(count):
 
 
 def test_a_request_can_be_withdrawn_unless_an_open_round_has_its_first_step():
-    spreader = Spreader(SimpleNamespace(min_epoch_ms=0), MemoryStore(), Effects())
+    spreader = Spreader(SimpleNamespace(min_epoch_ms=0, full_epoch_ms=0), MemoryStore(), Effects())
     head = SimpleNamespace(
         header=SimpleNamespace(gas_used=0), shard_count=2, spreading_under_way=None
     )
@@ -83,7 +98,7 @@ def test_a_request_can_be_withdrawn_unless_an_open_round_has_its_first_step():
 )
 def test_a_quota_stays_in_its_range_and_grows_once_the_chain_is_idle(gas_used, after_ms, quota):
     spreader, progress = (
-        Spreader(SimpleNamespace(min_epoch_ms=0), MemoryStore(), Effects()),
+        Spreader(SimpleNamespace(min_epoch_ms=0, full_epoch_ms=0), MemoryStore(), Effects()),
         Spreading(bytes(20), 0),
     )
     head = SimpleNamespace(

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from types import SimpleNamespace
-
 import pytest
 from msgspec.structs import replace
 
@@ -18,7 +16,6 @@ from quarkparsec.root.schedule import (
     SLOW_EPOCH_MS,
     Pace,
     SlowWork,
-    has_full_shard,
     participants,
 )
 from quarkparsec.root.shard_tracker import TrackedShard
@@ -342,39 +339,9 @@ def test_gateways_are_told_that_a_slow_pace_makes_no_block_late() -> None:
 
 
 @pytest.mark.parametrize(
-    ("full_ms", "is_full", "interval_ms"),
-    [
-        (200, True, 200),
-        (200, False, 500),
-        (0, True, 500),
-        (900, True, 500),
-        (10, True, BUSY_EPOCH_MS),
-    ],
+    ("least_ms", "interval_ms"), [(200, 200), (None, 500), (10, BUSY_EPOCH_MS)]
 )
-def test_the_epoch_after_a_full_block_may_come_sooner(full_ms, is_full, interval_ms):
-    made = Pace(parse_genesis(text(min_epoch_ms=500, full_epoch_ms=full_ms, heartbeat_ms=0)))
-    made.opened(START_MS)
-    made.committed(START_MS + 50, 1_000, has_room=False, is_full=is_full)
+def test_the_epoch_after_a_full_block_may_come_sooner(least_ms, interval_ms):
+    made = pace(min_epoch_ms=500)
+    made.committed(START_MS + 50, 1_000, has_room=False, least_ms=least_ms)
     assert made.due_ms([shard(0, Work.READY)], HEAD) == START_MS + interval_ms
-
-
-@pytest.mark.parametrize(
-    ("used", "taking_part", "is_full"),
-    [((0, 800), (0, 1), True), ((799, 799), (0, 1), False), ((0, 1_000), (0,), False)],
-)
-def test_a_block_is_full_if_one_shard_has_used_four_fifths_of_its_gas_in_it(
-    used, taking_part, is_full
-):
-    headers = [SimpleNamespace(gas_used=gas, gas_limit=1_000) for gas in used]
-    summaries = [SimpleNamespace(shard_header=lambda header=header: header) for header in headers]
-    assert (
-        has_full_shard(SimpleNamespace(summaries=summaries, participants=taking_part)) == is_full
-    )
-
-
-def test_the_pace_of_full_blocks_changes_no_hash_and_keeps_the_history_as_long():
-    usual, quick = (
-        parse_genesis(text(min_epoch_ms=500, history_ms=10_000, **more))
-        for more in ({}, {"full_epoch_ms": 100})
-    )
-    assert (quick.hash, usual.history, quick.history) == (usual.hash, 20, 100)

@@ -16,6 +16,7 @@ from typing import Final
 from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.root.load.divisibility import LENDER_SLAVES, contract_name, find_bottleneck
+from quarkparsec.root.load.fullness import FULL_SHARE
 from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -45,9 +46,6 @@ PAYMENTS_PER_S_MIN: Final = 20
 
 NEARLY_ALL: Final = 0.8
 """If this share of a slave's work can't leave it, moving the rest gains less than borrowing costs."""
-
-FULL_SHARE: Final = 0.8
-"""Blocks count as full if calls use this share of their gas on average. The next call often doesn't fit."""
 
 UNEVEN_RATIO: Final = 1.5
 """A slave with so many times the average has more to do than the others."""
@@ -102,7 +100,7 @@ def _how_to_get_gas(rules: ChainRules) -> str:
     raised = min(2 * rules.gas_limit, FEATURES[rules.fork].block_gas_max)
     if raised > rules.gas_limit:
         return f"; raise the gas limit with `quarkparsec change-rules --gas-limit {raised}`"
-    return f"; but {rules.fork} allows no higher gas limit, so only more shards bring more gas"
+    return f"; but {rules.fork} allows no higher gas limit, so only more shards or quicker blocks bring more gas"
 
 
 class _Analysis:

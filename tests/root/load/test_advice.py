@@ -108,7 +108,11 @@ def test_blocks_that_are_full_of_payments_need_more_gas():
         ("osaka", 30_000_000, "`quarkparsec change-rules --gas-limit 60000000`"),
         ("osaka", 60_000_000, "`quarkparsec change-rules --gas-limit 67108864`"),
         ("prague", 60_000_000, "`quarkparsec change-rules --gas-limit 100000000`"),
-        ("osaka", 2**26, "osaka allows no higher gas limit, so only more shards bring more gas"),
+        (
+            "osaka",
+            2**26,
+            "osaka allows no higher gas limit, so only more shards or quicker blocks",
+        ),
     ],
 )
 def test_full_blocks_get_the_command_that_raises_the_gas_limit(fork, gas_limit, words):
