@@ -57,7 +57,7 @@ def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
         f"--slaves and --gateways set their numbers."
     )
     enough = shards_for(cores)
-    if cores > SMALL_MACHINE_CORES and shards < enough:
+    if _do_shards_pay(cores) and shards < enough:
         how = (
             "the producer's operator can run quarkparsec reshard"
             if config.follow

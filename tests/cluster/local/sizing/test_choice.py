@@ -102,11 +102,12 @@ def test_a_file_with_an_impossible_number_of_processes_is_refused(tmp_path, coun
 
 
 @pytest.mark.parametrize(
-    ("cores", "shards", "advice"), [(2, 1, None), (8, 4, None), (8, 2, 4), (32, 4, 16)]
+    ("cores", "shards", "advice"), [(5, 1, None), (6, 1, 4), (8, 4, None), (8, 2, 4), (32, 4, 16)]
 )
 def test_one_more_line_advises_more_shards_only_if_they_are_the_limit(
-    tmp_path, cores, shards, advice
+    tmp_path, monkeypatch, cores, shards, advice
 ):
+    monkeypatch.setattr("cluster.local.sizing.choice.BREAK_EVEN_CORES", 6)
     config = DataDirectory(tmp_path).prepare(ORDINARY._replace(cores=cores, shards=shards))
     choice, *more = describe(config, cores, shards)
     assert f"cluster: {len(config.slaves)} slave" in choice
