@@ -24,7 +24,9 @@ def cleaned_up() -> Iterator[None]:
     """Give this process and all that it starts a temporary folder, and leave nothing of them behind."""
     folder = tempfile.mkdtemp(prefix="qp-bench-")
     command = [sys.executable, "-I", __file__, folder]
-    with subprocess.Popen(command, stdin=subprocess.PIPE, start_new_session=True):
+    # If another benchmark has started this one, its janitor must not kill ours.
+    environment = {name: value for name, value in os.environ.items() if name != "TMPDIR"}
+    with subprocess.Popen(command, stdin=subprocess.PIPE, env=environment, start_new_session=True):
         os.environ["TMPDIR"] = tempfile.tempdir = folder
         yield
 

@@ -25,6 +25,8 @@ BUSY_SHARE_MAX: Final = 0.85
 """The share of the true cores that a run may use. Beyond it, processes wait for cores instead of for each other."""
 BLOCKS_PER_S: Final = 9
 """More full blocks than a slave makes in a second. So many are signed in advance, in true time."""
+SIGNED_AHEAD_MAX: Final = 2_000_000
+"""So many transactions take about a gigabyte. Further ones are signed during the run."""
 WALLETS_SHARE: Final = 1 / 3
 """Wallets get less than this share of the rate of batches."""
 STRETCHES: Final = 6
@@ -109,7 +111,10 @@ def _signed_ahead(setting: Setting) -> int:
         return 0
     per_s = BLOCKS_PER_S * setting.load.backlog * setting.shape.slaves
     per_s = round(per_s * (WALLETS_SHARE if setting.style is Style.WALLETS else 1))
-    return setting.waiting + round(per_s * (SKIPPED_S + 3 * WINDOW_S + setting.seconds))
+    return min(
+        SIGNED_AHEAD_MAX,
+        setting.waiting + round(per_s * (SKIPPED_S + 3 * WINDOW_S + setting.seconds)),
+    )
 
 
 def _hosts(nodes: Nodes, cores: int | None) -> list[Host]:

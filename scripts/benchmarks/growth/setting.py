@@ -112,7 +112,7 @@ class Setting(NamedTuple):
     def processes(self) -> int:
         """The node's processes that can be busy at once. Wallets' estimates add sandboxes to the busiest slaves."""
         has_sandboxes = self.style is Style.WALLETS and self.shape.cores is None
-        return self.shape.processes + has_sandboxes * min(2, self.shape.slaves // 2)
+        return self.shape.processes + has_sandboxes * min(6, self.shape.slaves // 2)
 
     @property
     def senders(self) -> int:

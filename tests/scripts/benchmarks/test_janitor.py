@@ -16,6 +16,8 @@ import os, signal, subprocess, sys, tempfile
 from benchmarks.janitor import cleaned_up
 
 with cleaned_up():
+    if sys.argv[1:] == ["nested"]:
+        sys.exit(subprocess.call([sys.executable, *sys.orig_argv[1:-1]], process_group=0))
     tempfile.mkdtemp()
     child = subprocess.Popen(["sleep", "600"], start_new_session=True, stdout=subprocess.DEVNULL)
     os.kill(child.pid, signal.SIGSTOP)
@@ -32,8 +34,10 @@ def is_alive(process):
 
 
 @pytest.mark.processes
-@pytest.mark.parametrize("is_killed", [False, True])
-def test_a_paused_child_and_the_files_go_but_a_neighbour_stays(tmp_path, is_killed):
+@pytest.mark.parametrize(
+    ("is_killed", "how"), [(False, "alone"), (True, "alone"), (True, "nested")]
+)
+def test_a_paused_child_and_the_files_go_but_a_neighbour_stays(tmp_path, is_killed, how):
     environment = os.environ | {
         "TMPDIR": str(tmp_path),
         "PYTHONPATH": f"{ROOT}:{ROOT / 'scripts'}",
@@ -41,13 +45,17 @@ def test_a_paused_child_and_the_files_go_but_a_neighbour_stays(tmp_path, is_kill
     options = {"env": environment, "stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
     with (
         subprocess.Popen([sys.executable, "-c", "input()"], **options) as neighbour,
-        subprocess.Popen([sys.executable, "-c", PROGRAM], process_group=0, **options) as bench,
+        subprocess.Popen(
+            [sys.executable, "-c", PROGRAM, how], process_group=0, **options
+        ) as bench,
     ):
         child = psutil.Process(int(bench.stdout.readline()))
-        assert len(list(tmp_path.glob("*/*"))) == 1
+        assert list(tmp_path.glob("*/*"))
         if is_killed:
             os.killpg(bench.pid, signal.SIGKILL)
-        bench.communicate()  # the janitor has the same output, so this waits for it, too
+        else:
+            bench.stdin.close()
+        bench.stdout.read()  # the janitors have the same output, so this waits for them, too
         assert list(tmp_path.iterdir()) == []
         deadline_s = time.monotonic() + 60
         while is_alive(child):
