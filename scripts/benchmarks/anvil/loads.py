@@ -142,8 +142,11 @@ async def send_singly(
     ]
     meter, started = cpu_meter(node.processes), time.perf_counter()
     await asyncio.gather(*map(send, shares))
+    elapsed_s = (
+        time.perf_counter() - started
+    )  # the wait for anvil's next block would outweigh the sends
     await _wait_for(client, streams[-1:])
-    elapsed_s, spent_s = time.perf_counter() - started, sum(meter().values())
+    spent_s = sum(meter().values())
     await _wait_for(client, streams)  # another shard may be a block behind
     hashes = {data(signed.hash) for signed in chain(*shares)}
     if failed := await failed_transactions(client, hashes, []):

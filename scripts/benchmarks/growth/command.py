@@ -183,7 +183,7 @@ class _Runs:
         if settings[0] in new and busy < BASE_BUSY_MIN:
             self._results.misses.append(
                 f"{tables.describe(base.setting)} is no fair base: no process used more than "
-                f"{busy:.0%} of a core; raise --backlog"
+                f"{busy:.0%} of a core. The backlog is too small, or the largest blocks are full"
             )
         return [tables.Row(run, base) for setting in new if (run := self._run(setting))]
 

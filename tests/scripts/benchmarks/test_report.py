@@ -215,6 +215,8 @@ def test_code_that_no_commit_of_the_history_has_gets_no_figures(root: Path) -> N
 
 @HISTORY.unless(shutil.which("git") and (ROOT / ".git").exists())
 def test_every_table_names_a_commit_of_the_history() -> None:
+    if git(ROOT, "rev-parse", "--is-shallow-repository") == "true":
+        pytest.skip("needs the whole history")
     commits = {commit_of(part) for part in parts_of(TEXT).values()} - {None}
     assert commits
     assert {short_hash(ROOT, commit)[:8] for commit in commits} == commits
