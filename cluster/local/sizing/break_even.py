@@ -1,8 +1,8 @@
-"""From how many cores shards pay. `scripts/bench report` writes this file from the model's figures."""
+"""From how many cores shards pay. `scripts/bench report` writes this file from its measurements."""
 
 from __future__ import annotations
 
 from typing import Final
 
-BREAK_EVEN_CORES: Final[int | None] = 3
-"""With fewer cores, most loads gain little or nothing over one shard. None if they gain at no modelled size."""
+BREAK_EVEN_CORES: Final[int | None] = 6
+"""With fewer cores, most loads gain little or nothing over one busy shard. None if they gain at no measured size."""
