@@ -78,9 +78,9 @@ def benchmark(name: str) -> Callable[[Callable[..., None]], click.Command]:
     def decorate(measure: Callable[..., None]) -> click.Command:
         @wraps(measure)
         def run(json_path: Path | None, **options: Any) -> None:
-            if json_path and not json_path.parent.is_dir():
+            if json_path and (json_path.is_dir() or not json_path.parent.is_dir()):
                 raise click.BadParameter(
-                    f"there is no folder {json_path.parent}", param_hint="--json"
+                    "it must name a file in a folder that exists", param_hint="--json"
                 )
             results, machine = Results(), describe_machine()
             console.print(", ".join(machine.values()), style="dim", soft_wrap=True)

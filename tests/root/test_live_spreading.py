@@ -14,7 +14,7 @@ from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.live_spreading import EXEMPT_MAX, IDLE_MS, Spreader
 from quarkparsec.root.shard_tracker import ShardTracker
 from tests.chain.genesis_text import text
-from tests.root.load.test_fullness import block_with
+from tests.root.load.full_blocks import block_with
 
 SLOT_MS = 0.5
 

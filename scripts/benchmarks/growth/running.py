@@ -26,7 +26,7 @@ BUSY_SHARE_MAX: Final = 0.85
 BLOCKS_PER_S: Final = 9
 """More full blocks than a slave makes in a second. So many are signed in advance, in true time."""
 SIGNED_AHEAD_MAX: Final = 2_000_000
-"""So many transactions take about a gigabyte. Further ones are signed during the run."""
+"""The most transactions that are signed in advance: about a gigabyte. Further ones are signed during the run."""
 WALLETS_SHARE: Final = 1 / 3
 """Wallets get less than this share of the rate of batches."""
 STRETCHES: Final = 6

@@ -67,7 +67,12 @@ SOURCES: Final = {
         PagePart(without=_RUNS.without),
     ),
     **_growth("aging", "coin", "--slaves 1 --seconds 150", _OVER_TIME),
-    **_growth("large-state", "coin coin-million", "--slaves 1"),
+    **_growth(
+        "large-state",
+        "coin coin-million",
+        "--slaves 1",
+        _RUNS._replace(without=(*_RUNS.without, "× one shard")),
+    ),
     **_growth("replicas", "coin-spread", "--slaves 4 --replicas 3"),
     **_growth("follower", "coin-spread", "--slaves 4 --followers 1"),
     **_growth("distant", "coin-spread", "--slaves 3 --round-trip-ms 50"),

@@ -76,7 +76,11 @@ def summary_part(page: str) -> str:
 
 def _anvil_table(page: str) -> str:
     rows = [(_label(row), row["one shard/s"], row["anvil/s"]) for row in rows_of(page, "anvil")]
-    headings = "committed per second, on the client's cores", "one shard", "anvil"
+    headings = (
+        "committed per second, in true time, with the client on the same cores",
+        "one shard",
+        "anvil",
+    )
     return markdown(Figures("", headings, rows))
 
 

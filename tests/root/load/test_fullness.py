@@ -1,19 +1,11 @@
 """`full_epoch_ms` shortens the wait after a block in which any shard was full."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from quarkparsec.chain.genesis import parse_genesis
 from quarkparsec.root.load.fullness import least_interval_ms
 from tests.chain.genesis_text import text
-
-
-def block_with(used, participants):
-    """A root block whose shards have used so much of 1,000 gas in their last blocks."""
-    headers = [SimpleNamespace(gas_used=gas, gas_limit=1_000) for gas in used]
-    summaries = [SimpleNamespace(shard_header=lambda header=header: header) for header in headers]
-    return SimpleNamespace(summaries=summaries, participants=participants)
+from tests.root.load.full_blocks import block_with
 
 
 @pytest.mark.parametrize(

@@ -174,3 +174,9 @@ def test_an_unknown_baseline_is_refused_before_any_run(bench):
 def test_a_base_whose_processes_fill_their_only_core_is_fair(bench):
     status, *_ = bench("--cores 1 --no-check", change=lambda _: {"busiest": 0.6, "cores": 1})
     assert status == 0
+
+
+@pytest.mark.parametrize("name", ["", "missing/results.json"])
+def test_results_that_could_not_be_saved_are_not_measured(tmp_path, name):
+    done = CliRunner().invoke(main, ["growth", "--json", str(tmp_path / name)])
+    assert (done.exit_code, "--json" in done.output) == (2, True)
