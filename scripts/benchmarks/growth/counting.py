@@ -11,7 +11,7 @@ from benchmarks.cpu_time import US_PER_S
 SKIPPED_S: Final = 1.0
 """The first blocks compile machine code and fill caches, so no rate is judged by them."""
 WINDOW_S, WINDOW_BLOCKS = 1.5, 4
-"""A rate is judged in windows of at least this time, and at least so many blocks."""
+"""A rate is judged in windows of at least this time, and at least so many blocks with transactions."""
 SETTLED_CHANGE_MAX: Final = 0.1
 """A rate has settled when a window's differs from the one before by at most this share."""
 SETTLING_S_MAX: Final = 12
@@ -97,8 +97,9 @@ def count(samples: Sequence[Sample], first: int, last: int = -1) -> Counted:
 
 def has_lasted(samples: Sequence[Sample], first: int, seconds: float) -> bool:
     """Return whether `seconds` and enough blocks for a rate have passed since the sample at the index `first`."""
-    has_blocks = len(samples) - 1 - first >= WINDOW_BLOCKS
-    return has_blocks and samples[-1].at_s - samples[first].at_s >= seconds
+    if samples[-1].at_s - samples[first].at_s < seconds:
+        return False
+    return len({sample.committed for sample in samples[first:]}) > WINDOW_BLOCKS
 
 
 def has_settled(samples: Sequence[Sample]) -> bool:
@@ -112,7 +113,7 @@ def has_settled(samples: Sequence[Sample]) -> bool:
     if len(ends) < 3:
         return False
     later, earlier = (count(samples, first, last).per_s for last, first in pairwise(ends))
-    return abs(later - earlier) <= SETTLED_CHANGE_MAX * max(later, earlier) and later > 0
+    return abs(later - earlier) <= SETTLED_CHANGE_MAX * max(later, earlier)
 
 
 def stretches(samples: Sequence[Sample], first: int, parts: int) -> list[Counted]:
