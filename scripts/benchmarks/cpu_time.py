@@ -12,7 +12,6 @@ from typing import Final
 
 import psutil
 
-from cluster.commands.loadtest.report import LoadReport
 from cluster.runtime.cores import quotas
 from quarkparsec.errors import Unavailable
 
@@ -35,12 +34,6 @@ def cpu_meter(processes: Mapping[str, int]) -> Callable[[], dict[str, float]]:
     """Return a function that reports the CPU seconds that each process has used since this call."""
     before = cpu_times_s(processes)
     return lambda: {name: now - before[name] for name, now in cpu_times_s(processes).items()}
-
-
-def cpu_us(report: LoadReport, prefix: str = "") -> float:
-    """Return the CPU time per transaction of the processes whose names begin with `prefix`."""
-    spent_s = sum(seconds for name, seconds in report.cpu_s.items() if name.startswith(prefix))
-    return US_PER_S * spent_s / report.transactions
 
 
 def own_memory_kib(pid: int) -> int:

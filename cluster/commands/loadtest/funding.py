@@ -46,9 +46,7 @@ async def set_up(
     Raises Rejected, Unavailable.
     """
     address = create_address(funder.recipient, await _next_nonce(client, funder))
-    creation = Action(
-        CREATION, contract.gas_limit, call=contract.creation_code, listed=contract.listed
-    )
+    creation = Action(CREATION, contract.gas_limit, call=contract.creation_code)
     await carry_out(client, common, [(funder, creation)])
     # The shard of a contract is known only once the contract is committed, so the calls come later.
     calls = [(funder, Action(address, gas_limit, call=call)) for call, gas_limit in contract.calls]

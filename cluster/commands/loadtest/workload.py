@@ -60,8 +60,6 @@ class Contract(NamedTuple):
     gas_limit: int
     calls: tuple[tuple[bytes, int], ...] = ()
     """Call data, and gas limit."""
-    listed: tuple[Recipient, ...] = ()
-    """The accounts in the access list of its creation."""
 
 
 class Population(NamedTuple):
@@ -74,7 +72,7 @@ class Population(NamedTuple):
 
 
 class Workload(ABC):
-    """One kind of load. By default it has senders on all shards, needs two shards, and has no contracts."""
+    """One kind of load. By default it has no contracts."""
 
     gas_limit = TRANSFER_GAS
     """The gas limit of the workload's most expensive transaction."""
@@ -84,9 +82,9 @@ class Workload(ABC):
     def name(self) -> str:
         """The name in the report."""
 
+    @abstractmethod
     def senders(self, count: int, shards: Sequence[ShardId]) -> dict[ShardId, int]:
         """Divide `count` senders among the `shards` that have a funder. Raises Rejected if the shards are too few."""
-        return spread_senders(count, shards, 2)
 
     def contract(self, shard_id: ShardId, senders: ByShard) -> Contract | None:
         """Return the contract to deploy on `shard_id` before the load, if any."""
