@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
+from multiprocessing import resource_tracker
 from typing import Any, Final, NamedTuple
 
 import uvloop
@@ -82,7 +83,9 @@ def _overload_of(run: Run) -> str:
 
 def run_once(setting: Setting) -> Run:
     """Return a run with the setting's factor, however busy the machine was. Raises Rejected, Unavailable."""
-    traffic = setting.traffic()  # before the network of hosts, from which npm can't be reached
+    # Both come before the network of hosts, which can't reach npm, and whose end kills all that was started in it.
+    traffic = setting.traffic()
+    resource_tracker.ensure_running()
     with (
         checked_out(setting.commit) as code,
         network_of(setting.shape) as network,

@@ -4,6 +4,7 @@ from collections import Counter
 
 import pytest
 from benchmarks import results
+from benchmarks.report.contents import PART_NAMES
 from benchmarks.report.manual import PAGE, parts_of, tables_of
 from benchmarks.tables import format_table
 from rich.console import Console
@@ -21,7 +22,7 @@ TABLES = {
 def test_every_table_of_the_manual_is_printed_whole_in_80_columns(is_terminal, monkeypatch):
     console = Console(width=80, force_terminal=is_terminal, color_system=None)
     monkeypatch.setattr(results, "console", console)
-    assert len(TABLES) > 30
+    assert {name.partition(":")[0] for name in TABLES} == PART_NAMES
     for name, (headings, rows) in TABLES.items():
         with console.capture() as printed:
             results.Results().show("", headings, rows)
