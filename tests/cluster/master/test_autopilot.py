@@ -1,4 +1,4 @@
-"""The master says what a step waits for, and gives up one that no block begins."""
+"""The master carries out the steps that its policies choose, says what one waits for, and gives up a stuck one."""
 
 import asyncio
 from unittest.mock import AsyncMock, Mock
@@ -8,16 +8,65 @@ import pytest
 from cluster.limits import REQUESTED_BLOCK_MS, SLOW_BLOCK_MS
 from cluster.master.autopilot import MasterAutopilot
 from cluster.runtime.driver import now_ms
+from quarkparsec.chain.live_spreading import Stage
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.replication.placement.autopilot import Autopilot
+from quarkparsec.replication.placement.autopilot import Autopilot, Split
 from quarkparsec.replication.placement.control_plane import ControlPlane, Promote
+from quarkparsec.replication.placement.spreading import SpreadingPolicy
 from quarkparsec.root.schedule import Schedule
-from quarkparsec.wire.operations import Reshard, SpreadContract
+from quarkparsec.types import Address, home_key
+from quarkparsec.wire.operations import ExemptContract, Reshard, SetAutopilot, SpreadContract
 from tests.cluster.moving_cluster import running, until
 from tests.cluster.one_loop import make_identity
 from tests.cluster.steady_loop import run_steadily
 
 pytestmark = pytest.mark.slow
+
+
+def test_the_contracts_that_the_policy_chooses_are_spread_unless_exempt(tmp_path, monkeypatch):
+    exempt, busy = (Address(one, home_key(one)) for one in (b"\6" * 20, b"\7" * 20))
+    token = {"balance": "0", "code": "0x00", "storage": {"0x01": "0x02"}}
+    alloc = {exempt.recipient: token, busy.recipient: token}
+    choices, steps = {}, []
+
+    def choose(policy, *_, **__):
+        policy.chosen.update(choices)
+        choices.clear()
+
+    monkeypatch.setattr(SpreadingPolicy, "poll", choose)
+
+    async def scene():
+        async with running(make_identity(tmp_path, alloc, live_spreading=True)) as cluster:
+            master, spreading = cluster.master, cluster.master._autopilot._spreading
+            monkeypatch.setattr(
+                spreading, "committed", lambda block: steps.append(block.spreading)
+            )
+            await master._handle_order(ExemptContract(exempt.recipient, is_exempt=True))
+            choices.update({exempt: "the busiest", busy: "the next"})
+            await until(lambda: any(step and step.has_ended for step in steps))
+            return spreading.view
+
+    view = run_steadily(scene())
+    *_, last = begun = [step for step in steps if step]
+    assert ({step.contract for step in begun}, last.stage) == ({busy.recipient}, Stage.DONE)
+    assert (view.contract, view.reason) == (busy.recipient, "the next")
+
+
+def test_the_split_that_the_autopilot_chooses_doubles_the_shards(tmp_path, monkeypatch):
+    choices = []
+    monkeypatch.setattr(Autopilot, "_choose", lambda *_: choices.pop() if choices else "")
+
+    async def scene():
+        async with running(make_identity(tmp_path)) as cluster:
+            master, autopilot = cluster.master, cluster.master._autopilot
+            choices.append(Split(8, "of a backlog"))
+            autopilot._autopilot._next_pass_ms = 0
+            await master._handle_order(SetAutopilot(is_on=True))
+            await until(lambda: not (choices or autopilot._tasks))
+            return master.machine.head.shard_count, autopilot.view.steps
+
+    shard_count, (step,) = run_steadily(scene())
+    assert (shard_count, step.action, step.error) == (8, "split the shards into 8", "")
 
 
 @pytest.mark.parametrize(
