@@ -326,14 +326,14 @@ class Master:
         if isinstance(message, HandOverTo):
             self._hide_secrets([message.url])
         if isinstance(message, BeginAttesting):
-            address, status = Recipient(message.address), self._poller.status
+            address, status = Recipient(message.address), self._poller.fresh_status()
             self._poller.attesting.begin(address, status, message.accepted)
             self._poller.tick()
             return Nothing()
         if isinstance(message, PauseFollowing):
             return await self._poller.pause(message.is_paused)
         if isinstance(message, ProducerOrder):
-            done = await self._signing.obey(message, lambda: self._poller.status)
+            done = await self._signing.obey(message, self._poller.fresh_status)
             self._poller.tick()
             return done
         if isinstance(message, ChangeRules):

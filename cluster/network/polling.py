@@ -102,6 +102,11 @@ class SourcePoller:
         self.committed()
         self._report()
 
+    def fresh_status(self) -> NetworkStatus:
+        """Return the status of this moment. `status` is only the last report, and is too old to judge an order by."""
+        self._report()
+        return self.status
+
     def committed(self) -> None:
         """React to a committed block: restart the tasks if the role has changed, and wake them to fetch and sign
         more."""
