@@ -8,6 +8,7 @@ block costs only time. The same holds for the excerpts of a previewed block (`ro
 
 from __future__ import annotations
 
+from dataclasses import dataclass
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -34,11 +35,25 @@ from quarkparsec.wire.epoch import (
     Open,
     OpenLane,
     Preview,
+    Round,
 )
 
 READ_AHEAD_BATCH: Final = 32
 """The transactions whose senders one job recovers. The master's next order may have to wait for the
 job: up to 3 ms."""
+
+PREVIEWS_MAX: Final = 2
+"""The previews that a shard keeps. The next block's may overtake the Open that refers to this block's."""
+
+
+@dataclass(slots=True)
+class _Previewed:
+    """A block that was sent ahead."""
+
+    given: GivenBlock
+    divided: Divided | None
+    """The block with this shard's excerpts, if they have been made."""
+    relayed: ExcerptsRelayed | None = None
 
 
 class ImportJobs:
@@ -50,10 +65,10 @@ class ImportJobs:
         self._genesis: Final = genesis
         self._state: Final = state
         self._effects: Final = effects
-        self._preview: Preview | None = None
+        self._previews: Final[dict[Round, _Previewed]] = {}
+        """The blocks that no Open has used yet, by the round in which they were sent."""
         self._divided: Divided | None = None
-        """The previewed block with its excerpts, if they have been made."""
-        self._relayed: ExcerptsRelayed | None = None
+        """The block of the last Open with its excerpts, if they were made ahead."""
         self._ahead: GivenEntries | None = None
         self._has_unread = False
         self._job_id: int | None = None
@@ -64,18 +79,17 @@ class ImportJobs:
 
         Return None if that preview, or the other shards' excerpts for it, haven't arrived.
         """
-        preview, relayed = self._preview, self._relayed
         if order.previewed is None:
             self._divided = None
             return order
-        if preview is None or preview.round != order.previewed:
+        if (previewed := self._previews.get(order.previewed)) is None:
             return None
-        given = preview.given
+        given = previewed.given
         if order.was_relayed:
-            if relayed is None or relayed.round != order.previewed:
+            if previewed.relayed is None:
                 return None
-            given = replace(given, excerpts=relayed.excerpts)
-        self._preview = self._relayed = None
+            given = replace(given, excerpts=previewed.relayed.excerpts)
+        self._divided = self._previews.pop(order.previewed).divided
         return replace(order, given=given)
 
     def first_job(self, open_round: OpenRound, given: GivenBlock) -> Job:
@@ -115,13 +129,9 @@ class ImportJobs:
         the master, start a short job that recovers the next senders.
         """
         if isinstance(event, Preview):
-            self._preview = event
-            self._start_reading_ahead(self._take_entries(event.given))
-            self._divided = divided = self._divide(event) if event.participants else None
-            if divided is not None:
-                self._effects.send(ExcerptsMade(event.shard_id, event.round, divided.excerpts))
-        elif isinstance(event, ExcerptsRelayed):
-            self._relayed = event
+            self._keep(event)
+        elif isinstance(event, ExcerptsRelayed) and event.round in self._previews:
+            self._previews[event.round].relayed = event
         elif isinstance(event, JobDone) and event.job_id == self._job_id:
             self._job_id, self._has_unread = None, event.result
         if is_waiting and (ahead := self._ahead) and self._has_unread and self._job_id is None:
@@ -129,6 +139,16 @@ class ImportJobs:
             self._job_id = self._effects.run(
                 lambda _: ahead.recover_next(READ_AHEAD_BATCH, chain_id)
             )
+
+    def _keep(self, preview: Preview) -> None:
+        """Store `preview`, begin to read its block, and send its excerpts if the shards exchange any."""
+        self._start_reading_ahead(self._take_entries(preview.given))
+        divided = self._divide(preview) if preview.participants else None
+        self._previews.setdefault(preview.round, _Previewed(preview.given, divided))
+        if len(self._previews) > PREVIEWS_MAX:
+            del self._previews[min(self._previews)]
+        if divided is not None:
+            self._effects.send(ExcerptsMade(preview.shard_id, preview.round, divided.excerpts))
 
     def _divide(self, preview: Preview) -> Divided | None:
         """Make the excerpts of `preview`; None if it is invalid, or after an internal error. Then the block's own

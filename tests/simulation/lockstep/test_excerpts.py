@@ -123,6 +123,21 @@ def test_what_arrives_an_epoch_late_is_not_taken_for_the_next_block(monkeypatch,
     assert held
 
 
+def test_a_preview_that_overtakes_an_open_makes_no_block_be_sent_again(monkeypatch):
+    follower, blocks, held = *chain_with(1, blocks=4), []
+
+    def deliver(event):
+        if isinstance(event, Open) and event.previewed and event.round.epoch < len(blocks):
+            held.append(event)
+            return []
+        is_next = isinstance(event, Preview) and event.round.epoch > 1
+        return [event, held.pop(0)] if is_next else [event]
+
+    assert not follow_with(monkeypatch, follower, blocks, deliver)
+    later = [order for order in sent_of(follower, Open) if order.round.epoch > 1]
+    assert [order.given for order in later] == [None] * 4 * (len(blocks) - 1)
+
+
 def test_a_shard_that_fails_on_a_preview_makes_its_excerpts_in_the_epoch(monkeypatch):
     follower, blocks = chain_with(1, blocks=2)
     divide = importing._divide
