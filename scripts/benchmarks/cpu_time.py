@@ -26,7 +26,7 @@ QUIET_POLLS_MAX: Final = 15_000
 
 
 def cpu_times_s(processes: Mapping[str, int]) -> dict[str, float]:
-    """Return the CPU seconds of each process, including its descendants, by name."""
+    """Return the CPU seconds of each process, including its descendants, by name. Raises Unavailable."""
     return {name: _seconds(process) for name, process in processes.items()}
 
 

@@ -16,6 +16,7 @@ from benchmarks.cpu_time import US_PER_S, cpu_times_s, own_memory_kib
 from benchmarks.results import Results, console
 from benchmarks.soak.ledger import Ledger
 from benchmarks.soak.visitors import Visitors
+from quarkparsec.errors import Unavailable
 
 PARTS: Final = 8
 """A run is judged by the medians of this many equal parts."""
@@ -70,7 +71,7 @@ def _cpu_s_by_pid(processes: Processes) -> dict[int, float]:
     times_s = {}
     for name, pid in processes.items():
         if "launcher" not in name:  # its time includes that of the others
-            with suppress(OSError):
+            with suppress(Unavailable):  # a fault has just killed it
                 times_s[pid] = cpu_times_s({name: pid})[name]
     return times_s
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import os
 import shutil
+import subprocess
+import sys
 from unittest.mock import Mock
 
 import orjson
@@ -24,6 +26,13 @@ def misses_of(memory_mib=lambda _: 300, files=lambda _: 40, committed=lambda at:
     ]
     show_levels(results, "a run", samples, 100, **run)
     return results.misses
+
+
+def test_a_process_that_has_just_ended_is_left_out_of_a_sample():
+    with subprocess.Popen([sys.executable, "-c", ""]) as ended:
+        pids, samples = {"master": os.getpid(), "slave": ended.pid}, []
+    asyncio.run(sample_for(1, lambda: pids, Ledger(), samples))
+    assert [list(sample.memory_mib) for sample in samples] == [["master"]] * 2
 
 
 def test_caches_that_fill_twice_and_a_peak_are_flat():
