@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from functools import partial
 from random import Random
 
+import psutil
 import pytest
 
 from quarkparsec.crypto.keccak import keccak
@@ -158,7 +159,7 @@ def test_one_command_gives_five_replicas_and_a_copy_outlasts_its_master(tmp_path
         guide.enter(4, "quarkparsec change-replicas 5; echo ended with $?", keeps_running=True)
         wait_for(lambda: copied_bytes(guide, 4) > 4 * 2**20, "nothing is copied")
         master = view(4)["master"]
-        guide.enter(int(master[-1]) + 1, f"kill -9 $(cat data/run/{master}.pid)")
+        let_another_master_take_over(guide, master)
         for count in range(13, 21):
             wait_for(
                 lambda count=count: sum(map(len, attached(4))) >= count, "no replica is added"
@@ -170,6 +171,19 @@ def test_one_command_gives_five_replicas_and_a_copy_outlasts_its_master(tmp_path
         with load(own=3) as wait_for_receipts:
             network.switch_off(1), network.switch_off(2)
             wait_for_receipts()
+
+
+def let_another_master_take_over(guide, master):
+    """Kill `master`. Its launcher is paused meanwhile, because a restarted master could win again."""
+    pid_file = guide.home(int(master[-1]) + 1) / f"data/run/{master}.pid"
+    process = psutil.Process(int(pid_file.read_text().split()[0]))
+    launcher = process.parent()
+    launcher.suspend()
+    try:
+        process.kill()
+        wait_for(lambda: (view(4) or {}).get("master") not in (None, "", master), "no other leads")
+    finally:
+        launcher.resume()
 
 
 def with_a_large_first_shard():
