@@ -76,6 +76,8 @@ class Access(NamedTuple):
     """The latency that an earlier client has measured."""
     further: Callable[[], Sequence[Place]] = tuple
     """Returns other addresses that members may have moved to. They are tried after all `endpoints` have failed."""
+    waits_for_restart: bool = True
+    """Whether a request is tried again after a refused connection."""
 
     def only(self, endpoints: Sequence[Place]) -> Access:
         """Return a copy that uses only `endpoints`."""
@@ -212,6 +214,9 @@ class Etcd:
                 if self._timeouts >= len(self._endpoints):
                     self._answer_s = min(attempt_s, SLOWEST_ANSWER_S)
                 self._switch_endpoint(error)
+                is_stopped = isinstance(error, ConnectionRefusedError)
+                if is_stopped and not self._access.waits_for_restart:
+                    break
             time.sleep(min(_RETRY_PAUSE_S, max(0.0, deadline_s - time.monotonic())))
         kind = TimedOut if self._timeouts else Unavailable
         raise kind(f"etcd doesn't answer: {reason or 'there was no time left'}")

@@ -46,7 +46,8 @@ class _Member:
         removed.
         """
         self.place: Final = place
-        self.etcd: Final = Etcd(access.only([place]))
+        # During retries, the member's last report would stand, and a stopped member would count as working.
+        self.etcd: Final = Etcd(access.only([place])._replace(waits_for_restart=False))
         self.id = ""
         self.leads = False
         self.commits = False

@@ -54,6 +54,11 @@ def survives(host):
     return ((view(host) or {}).get("survives") or {}).get("hosts")
 
 
+def is_away(name, host):
+    processes = (view(host) or {}).get("processes", ())
+    return any(one["name"] == name and one["awaySince"] for one in processes)
+
+
 def backed_up_block(host):
     backup = (view(host) or {}).get("backup") or {}
     return int(backup["block"], 16) if backup.get("fullBlock") and backup["block"] else -1
@@ -133,6 +138,8 @@ def test_a_host_that_starts_from_a_snapshot_of_its_disk_rebuilds_its_etcd_member
         for commands in ("cp -a data snapshot", "rm -r data && mv snapshot data"):
             hosts.network.switch_off(3)
             wait_for(lambda: survives(1) == "0x0", "the absence isn't noticed")
+            # Members are polled, so until then the report from before the loss would count.
+            wait_for(lambda: is_away("etcd-2", 1), "the member's absence isn't noticed")
             guide.enter(3, commands)
             guide.enter(3, "quarkparsec run-host", keeps_running=True)
             wait_for(lambda: survives(1) == "0x1", "the host doesn't come back")
