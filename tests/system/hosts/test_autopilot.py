@@ -13,6 +13,7 @@ import pytest
 from quarkparsec.crypto.keccak import keccak
 from tests.needs import skip_without_etcd
 from tests.patience import wait_for
+from tests.pausing import paused
 from tests.system.hosts.guide import MAIN_PART, Guide
 from tests.system.hosts.network import Network, address
 from tests.system.hosts.running_hosts import NEW_GENESIS, RunningHosts, url, view, wait_until_whole
@@ -184,13 +185,9 @@ def let_another_master_take_over(guide, master):
     """Kill `master`. Its launcher is paused meanwhile, because a restarted master could win again."""
     pid_file = guide.home(int(master[-1]) + 1) / f"data/run/{master}.pid"
     process = psutil.Process(int(pid_file.read_text().split()[0]))
-    launcher = process.parent()
-    launcher.suspend()
-    try:
+    with paused(process.ppid()):
         process.kill()
         wait_for(lambda: (view(4) or {}).get("master") not in (None, "", master), "no other leads")
-    finally:
-        launcher.resume()
 
 
 def with_a_large_first_shard():
