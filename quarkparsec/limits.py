@@ -265,26 +265,11 @@ SIMULATED_BLOCKS_MAX: Final = 256
 SIMULATED_BYTES_MAX: Final = 4 * 2**20
 """The total size of the inputs, outputs and logs of one eth_simulateV1. In JSON, that takes twice as much."""
 
-SHARED_CALLS_MS: Final = 20
-"""CPU time for running the calls of one JSON-RPC batch together. The remaining calls run separately."""
-
-SMALL_INPUT_BYTES_MAX: Final = 1_024
-"""A call with more data than this is unlikely to be quick, so it runs alone in a sandbox."""
-
 SMALL_OUTPUT_BYTES_MAX: Final = 4_096
-"""The average output that the calls of a batch may return.
+"""The output that each of the calls of a batch may return when they run together.
 
 Larger answers must reserve memory in the gateway, one by one.
 """
-
-READ_AHEAD_CALLS_MIN: Final = 3
-"""How many more calls of one function a batch must have before prefetching their predicted storage words pays off."""
-
-READ_AHEAD_WORDS_MAX: Final = 8
-"""Storage words that are predicted for one call. For a full batch, that takes a quarter of its time."""
-
-PREDICTORS_MAX: Final = 256
-"""Functions whose storage words a sandbox can predict without a slow first call. Each takes 10 KB at most."""
 
 STORAGE_ROWS_MAX: Final = 100_000
 """Storage words of one contract, and rows of their history, that a shard reads for a page of debug_storageRangeAt.
@@ -305,22 +290,13 @@ CALLS_WAITING_MAX: Final = 512
 """Calls and searches that wait for a sandbox in one slave: a quarter of a second of ordinary calls."""
 
 OPEN_CALLS_MAX: Final = 16
-"""Messages with calls that a gateway has in flight to one slave before it sends further ones to other slaves.
+"""Heavy calls that a gateway has in flight to one slave before it sends further ones to the shards in turn.
 
 By then each sandbox has several queued, and the wait is longer than another slave needs to fetch the state.
 """
 
 KNOWN_ROWS_MAX: Final = 20_000
-"""Accounts and storage words that a sandbox caches, or a slave for its small calls: about 10 MB."""
-
-CHANGED_KEYS_BYTES_MAX: Final = 2**16
-"""The size of the list of changed keys with which a shard invalidates a sandbox's cache: about 1,200 keys.
-
-With more, reading the values again is cheaper.
-"""
-
-CHANGED_BLOCKS_MAX: Final = 128
-"""Blocks whose changed keys a shard reads to invalidate a sandbox's cache: less than a millisecond."""
+"""Accounts and storage words that a sandbox keeps, or a gateway for one block: about 10 MB."""
 
 SCANNED_ROWS_MIN: Final = 4
 """Rows in the first page of a scan for a sandbox, which a slave reads without a thread.
@@ -374,9 +350,6 @@ PREFETCHED_CODE_BYTES_MAX: Final = 16 * 2**20
 
 LENT_AT_ONCE_MAX: Final = 512
 """Accounts and words in one query to a shard. They take some milliseconds of its slave's event loop."""
-
-QUERIES_IN_FLIGHT_MAX: Final = 16
-"""Queries for storage words that one call may have in flight."""
 
 LENT_CODE_BYTES_MAX: Final = 2**20
 """A shard ends its answer to a query for accounts once that holds this much code."""

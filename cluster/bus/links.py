@@ -20,6 +20,7 @@ from quarkparsec.operator_limits import Limits
 from quarkparsec.root.failover.packet_loss import PacketLoss, Packets
 from quarkparsec.root.topology import SlavePlace, Topology
 from quarkparsec.shard.calls.messages import SandboxQuery
+from quarkparsec.versions import PROTOCOL
 from quarkparsec.wire.envelope import Beat, Message
 from quarkparsec.wire.session import Peer, Role
 
@@ -50,6 +51,11 @@ class PeerLink:
     @property
     def connected(self) -> bool:
         return self._connection is not None
+
+    @property
+    def is_older(self) -> bool:
+        """Whether the slave is connected, and runs an earlier release, which may not know a message."""
+        return self._connection is not None and self._connection.versions.protocol < PROTOCOL
 
     def request(self, message: Message) -> Coroutine[Any, Any, Message]:
         """Send a request to the slave. Raises Unavailable while it is disconnected."""

@@ -11,21 +11,21 @@ import asyncio
 import contextlib
 import os
 import platform
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final, cast
-
-from msgspec.structs import replace
+from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
+from typing import Any, Final
 
 from cluster.bus.identity import Identity
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
+from cluster.gateway.calls import Calls, error_of
 from cluster.gateway.load import LoadCache, recent_transactions
-from cluster.gateway.pending import next_plan, pending_block
+from cluster.gateway.local_calls import LocalCalls
+from cluster.gateway.pending import clock_s, next_plan, pending_block
 from cluster.gateway.range_server import RangeServer
-from cluster.gateway.read_cache import AccountCache, CallCache
-from cluster.gateway.remote_calls import RemoteCalls, error_of
 from cluster.gateway.router import Router
+from cluster.gateway.shared_answers import SharedAnswers
 from cluster.gateway.shared_filters import SharedFilters
+from cluster.gateway.state_rows import StateRows
 from cluster.gateway.tracing.remote_storage import RemoteStorage
 from cluster.gateway.tracing.remote_traces import RemoteTraces
 from cluster.gateway.tracing.revert_data import RevertData
@@ -58,6 +58,7 @@ from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.pubsub.lost_arrivals import with_lost_arrivals
 from quarkparsec.root.blocks import swept_percent
 from quarkparsec.root.epoch_plan import EpochPlan
+from quarkparsec.shard.calls.messages import parameters_of
 from quarkparsec.shard.queries.accounts import ReadPendingNonce
 from quarkparsec.shard.queries.blocks import MinedTransaction, ReadSize
 from quarkparsec.shard.queries.query import Query, Result
@@ -68,6 +69,7 @@ from quarkparsec.types import (
     Hash32,
     Recipient,
     ShardId,
+    ShardKey,
     Stage,
 )
 from quarkparsec.wire import queries
@@ -100,8 +102,15 @@ class ClusterNode:
     """The gateway's implementation of `Node`, `Operator` and `DevApi`, whose docstrings describe its methods."""
 
     def __init__(
-        self, identity: Identity, router: Router, admission: Admission, version: str
+        self,
+        identity: Identity,
+        router: Router,
+        admission: Admission,
+        version: str,
+        *,
+        runs_calls: bool = True,
     ) -> None:
+        """`runs_calls` is False in a master's process, whose event loop no client's code may hold up."""
         self._genesis: Final = identity.genesis
         self.chain_id = self.cluster_id = identity.genesis.chain_id
         self._present_config: Final = identity.present_config
@@ -119,13 +128,18 @@ class ClusterNode:
         self.network: Final = RangeServer(router, self.request_all, self._worker_thread)
         self._version: Final = version
         self.signing_lock: Final = asyncio.Lock()
-        calls, filters = RemoteCalls(router), SharedFilters(router.slaves)
+        self._state: Final = StateRows(router, self.request)
+        chain = parameters_of(router.genesis, router.limits)
+        runs_calls = runs_calls and not self.is_development
+        self.local_calls: Final = LocalCalls(chain, self._state) if runs_calls else None
+        calls, filters = Calls(router, self.local_calls), SharedFilters(router.slaves)
+        self.call_counts: Final = calls.counts
+        self._shared: Final = SharedAnswers()
         traces = RemoteTraces(router, calls, self.request_all)
         self.submit, self.submissions = admission.submit, admission.submissions
         self.read_filter, self.write_filter = filters.read, filters.write
-        accounts, outputs = AccountCache(router, self.request), CallCache(router, calls)
-        self.account_info, self.account_infos = accounts.account_info, accounts.account_infos
-        self.call, self.call_together = outputs.call, outputs.call_together
+        self.account, self.account_infos = self._state.account, self._state.account_infos
+        self.call, self.call_together = calls.call, calls.call_together
         self.estimate_gas = calls.estimate_gas
         self.list_accesses, self.simulate = calls.list_accesses, calls.simulate
         self.traces, self.trace_call = traces.of_block, traces.of_call
@@ -138,6 +152,8 @@ class ClusterNode:
     def close(self) -> None:
         """Stop the thread for large answers, and the search for revert data."""
         self._reverts.close()
+        if self.local_calls is not None:
+            self.local_calls.close()
         self._worker_thread.close()
 
     @property
@@ -241,17 +257,37 @@ class ClusterNode:
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
         return await self._worker_thread.run(view, is_large=items > LARGE_VIEW_ITEMS)
 
+    async def shared(
+        self,
+        name: Hashable,
+        make: Callable[[], Awaitable[Made]],
+        *,
+        of_block: RootBlock | None = None,
+        keeps: Callable[[Made], bool] = lambda _: True,
+    ) -> Made:
+        if of_block is not None:
+            return await self._shared.get((name, of_block.hash), make, keeps)
+        if self.is_development:  # its user changes the next block at any time
+            return await make()
+        return await self._shared.get((name, self.head().hash, clock_s(self._router)), make, keeps)
+
     # --- queries to shards
 
     async def request(self, query: Query[Any, Result]) -> Result:
-        if isinstance(query, ReadPendingNonce):
-            return cast("Result", await self._pending_nonce(query))
         (result,) = await self._decode_answers([query], [await self._router.request(query)])
         return result
 
     async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         answers = await asyncio.gather(*(self._router.request(query) for query in queries))
         return await self._decode_answers(queries, answers)
+
+    async def pending_nonce(self, recipient: Recipient, key: ShardKey | None = None) -> int:
+        upstream = self.upstream
+        waiting = await upstream.pending_nonce(recipient, key) if upstream else 0
+        head = self.head().number
+        if key is None:
+            return max(await self._state.pending_nonce(recipient), waiting)
+        return max(await self.request(ReadPendingNonce(recipient, key=key, head=head)), waiting)
 
     async def address(self, recipient: Recipient) -> Address:
         return Address(recipient, await self._router.key_of(recipient))
@@ -283,6 +319,9 @@ class ClusterNode:
         if not found.epoch or not is_committed(self, found.epoch):
             return BodyEntry.from_item(rlp.decode(found.entry))
         return await self._decode_mined(found)
+
+    def is_on_its_way(self, transaction_hash: Hash32) -> bool:
+        return self._admission.first_epoch(transaction_hash) > self.head().number
 
     async def committed(
         self, transaction_hash: Hash32, client: str, limit_ms: int
@@ -407,14 +446,6 @@ class ClusterNode:
     async def _order(self, order: Message, kind: type[Result]) -> Result:
         """Send `order` to the master, and return its answer, which must be a `kind`."""
         return answer_of("the master", await self._router.root.order(order), kind)
-
-    async def _pending_nonce(self, query: ReadPendingNonce) -> int:
-        """Return the next nonce after the txpool's transactions. On a follower, the source's txpool counts, too."""
-        upstream = self.upstream
-        waiting = await upstream.pending_nonce(query.recipient, query.key) if upstream else 0
-        query = replace(query, head=self.head().number)
-        (own,) = await self._decode_answers([query], [await self._router.request(query)])
-        return max(own, waiting)
 
     async def _size(self, shard_id: ShardId) -> int:
         """Return the size of a shard's database in bytes, or 0 if the shard is unreachable."""

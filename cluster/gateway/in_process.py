@@ -60,6 +60,7 @@ class _Link(NamedTuple):
     cluster: LocalCluster
     name: str
     connected: bool = True
+    is_older: bool = False
 
     async def request(self, message: Message) -> Message:
         return await self.cluster.ask(self.name, message)

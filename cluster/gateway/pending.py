@@ -19,19 +19,23 @@ async def next_plan(router: Router, parent: RootBlock) -> EpochPlan:
         await router.root.request(ReadSettings()) if router.genesis.development else Settings()
     )
     settings = answer_of("the master", settings, Settings)
-    return plan_after(parent, router.genesis.rules, _clock_ms(router), settings)
+    clock_ms = 0 if router.root.trouble.clock else int(1_000 * time.time())
+    return plan_after(parent, router.genesis.rules, clock_ms, settings)
 
 
 def earliest_timestamp(router: Router, parent: RootBlock) -> int:
     """Return the timestamp that a child of `parent` would get now, which may equal the parent's. This ignores a
     development chain's settings.
     """
-    return max(parent.header.timestamp, _clock_ms(router) // 1_000)
+    return max(parent.header.timestamp, clock_s(router))
 
 
-def _clock_ms(router: Router) -> int:
-    """Return the wall clock, or 0 if the master distrusts its clock: the parent's time is then the better guess."""
-    return 0 if router.root.trouble.clock else int(1_000 * time.time())
+def clock_s(router: Router) -> int:
+    """Return the wall clock, or 0 if the master distrusts its clock: the parent's time is then the better guess.
+
+    Except on a development chain, the prediction of the next block follows from this and the head.
+    """
+    return 0 if router.root.trouble.clock else int(time.time())
 
 
 async def pending_block(router: Router) -> RootBlock | None:

@@ -21,6 +21,7 @@ from cluster.bus.connection import Credentials
 from cluster.bus.identity import Identity
 from cluster.bus.links import SlaveLinks, timeout_ms_of
 from cluster.gateway.in_process import LocalCluster, LocalLinks, LocalRoot
+from cluster.gateway.multi_gets import MultiGets
 from cluster.gateway.port.scoreboard import Scoreboard
 from cluster.gateway.root_tracker import RootNotices, RootTracker
 from cluster.gateway.slaves import Slaves
@@ -125,6 +126,7 @@ class Router:
         timeout_ms = partial(timeout_ms_of, self.limits)
         links = LocalLinks(local) if local else SlaveLinks(credentials, timeout_ms)
         self.slaves: Final = Slaves(links, self.start, self.root.has_just_resumed)
+        self.multi_gets: Final = MultiGets(self.root, self.slaves, is_in_process=local is not None)
         self.genesis: Final = identity.genesis
         self.placement: Final = Placement(identity.genesis)
         self.filter_positions: Final = FilterPositions()
@@ -149,6 +151,7 @@ class Router:
         finally:
             fetching.cancel()
             starting.cancel()
+            self.multi_gets.close()
             self.slaves.close()
 
     # --- accounts

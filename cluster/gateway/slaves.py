@@ -26,6 +26,9 @@ class Link(Protocol):
     @property
     def connected(self) -> bool: ...
 
+    @property
+    def is_older(self) -> bool: ...
+
     def request(self, message: Message) -> Awaitable[Message]:
         """Ask one slave. Raises its error, or Unavailable."""
 
@@ -88,6 +91,11 @@ class Slaves:
     def is_replicated(self, shard_id: ShardId) -> bool:
         """Return whether a shard has another replica that can replace its leader."""
         return len(self.group(shard_id).replicas) > 1
+
+    def has_older_replica(self, shard_id: ShardId) -> bool:
+        """Return whether a connected replica of a shard runs an earlier release."""
+        links = map(self._links.link, self.group(shard_id).replicas)
+        return any(link is not None and link.is_older for link in links)
 
     async def request_replica(
         self, shard_id: ShardId, message: Message, kind: type[Response]

@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Sequence
-from typing import Final
+from collections.abc import Awaitable, Sequence
+from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
 from cluster.gateway.router import Router
 from quarkparsec.errors import QuarkparsecError
-from quarkparsec.jsonrpc.gateway.pointers import has_pointers, pointer_slave_of
+from quarkparsec.jsonrpc.gateway.pointers import has_pointers, pointer_shard_of
 from quarkparsec.jsonrpc.gateway.search import (
     HOW_FAR,
     WHERE,
@@ -25,13 +25,14 @@ from quarkparsec.jsonrpc.gateway.search import (
     SlaveResponse,
     Sought,
 )
+from quarkparsec.shard.queries.multi_get import POINTER, TRANSACTION
 from quarkparsec.types import Hash32, ShardId, ShardKey
 from quarkparsec.wire.queries import (
     FindTransaction,
     FoundStatus,
     FoundTransaction,
+    GotValue,
     Pointer,
-    ReadPointer,
 )
 
 POINTER_TIMEOUT_MS: Final = 1_000
@@ -87,12 +88,18 @@ class TransactionSearch:
         slaves = self._router.slaves
         if self._router.genesis.development or not has_pointers(slaves.topology):
             return ()
-        slave = pointer_slave_of(transaction_hash, slaves.topology)
+        shard_id = pointer_shard_of(transaction_hash, slaves.topology)
         try:
             async with asyncio.timeout(POINTER_TIMEOUT_MS / 1000):
-                return (await slaves.request(slave, ReadPointer(transaction_hash), Pointer)).keys
+                pointer = await self._get(shard_id, 0, POINTER + transaction_hash)
         except (QuarkparsecError, TimeoutError):
             return ()
+        return pointer.keys if isinstance(pointer, Pointer) else ()
+
+    def _get(self, shard_id: ShardId, epoch: int, key: bytes) -> Awaitable[GotValue]:
+        """Read `key` in the next multi-get of a shard that has applied `epoch`. Most keys name the head."""
+        head, count = self._router.root.head().number, self._router.slaves.topology.shard_count
+        return self._router.multi_gets.get(shard_id, count, max(epoch, head), key)
 
     async def _ask(
         self,
@@ -104,16 +111,35 @@ class TransactionSearch:
         """Query the slaves of `ask`, and return each one's answer or error. A single slave needs no task, and most
         receipts are found that way.
         """
-        message = kind.request(transaction_hash, ask.epoch)
-        if isinstance(message, FindTransaction):
-            message = replace(message, likely=likely)
-
-        async def outcome(slave: str) -> SlaveResponse[Sought] | QuarkparsecError:
-            try:
-                return await self._router.slaves.request(slave, message, kind.response)
-            except QuarkparsecError as error:
-                return error
-
         if len(ask.slaves) == 1:
-            return [await outcome(ask.slaves[0])]
-        return await asyncio.gather(*map(outcome, ask.slaves))
+            return [await self._ask_one(kind, transaction_hash, ask.slaves[0], ask.epoch, likely)]
+        return await asyncio.gather(
+            *(
+                self._ask_one(kind, transaction_hash, slave, ask.epoch, likely)
+                for slave in ask.slaves
+            )
+        )
+
+    async def _ask_one(
+        self,
+        kind: SearchKind[Sought],
+        transaction_hash: Hash32,
+        slave: str,
+        epoch: int,
+        likely: tuple[ShardId, ...],
+    ) -> SlaveResponse[Sought] | QuarkparsecError:
+        """Return the answer or the error of `slave`. If only one of its shards is in question, a multi-get asks that."""
+        slaves, message = self._router.slaves, kind.request(transaction_hash, epoch)
+        try:
+            if isinstance(message, FindTransaction):
+                holders = slaves.topology.holders
+                shards = {one for one in likely or range(len(holders)) if holders[one] == slave}
+                if len(shards) == 1:
+                    key = TRANSACTION + transaction_hash
+                    answer: Any = await self._get(ShardId(shards.pop()), epoch, key)
+                    if answer is not None:
+                        return cast("SlaveResponse[Sought]", answer)
+                message = replace(message, likely=likely)
+            return await slaves.request(slave, message, kind.response)
+        except QuarkparsecError as error:
+            return error

@@ -136,4 +136,9 @@ class Metric(Enum):
     # --- JSON-RPC on the public port
     RPC_REQUESTS_TOTAL = "counter", "process method", "Requests, also those inside batches."
     RPC_ERRORS_TOTAL = "counter", "process code", "Errors in answers, by their JSON-RPC code."
+    CALLS_TOTAL = (
+        "counter",
+        "process place",
+        "Calls, estimates and simulations, by where they ran: in the `gateway`, or in a slave's `sandbox`.",
+    )
     RPC_SECONDS = "histogram", "process", "Time to answer a request, or a whole batch."

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from typing import Final
 
 from cluster.metrics.catalogue import Metric
@@ -20,6 +20,8 @@ class GatewayMeter:
         self.name: Final = name
         self.requests: Final = RequestCounts()
         self.answers: Final = Durations()
+        self.calls: Mapping[str, int] = {}
+        """The calls that have run, by place."""
         self._is_in_master: Final = is_in_master
         # Alerts must see the first of these errors as an increase.
         self.requests.errors.update({INTERNAL_ERROR: 0, UNAVAILABLE: 0})
@@ -31,5 +33,7 @@ class GatewayMeter:
         yield self.answers.measure(Metric.RPC_SECONDS, self.name)
         for method, count in self.requests.methods.items():
             yield Metric.RPC_REQUESTS_TOTAL.at(count, self.name, method)
+        for place, count in self.calls.items():
+            yield Metric.CALLS_TOTAL.at(count, self.name, place)
         for code, count in self.requests.errors.items():
             yield Metric.RPC_ERRORS_TOTAL.at(count, self.name, code)

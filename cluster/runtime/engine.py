@@ -17,7 +17,7 @@ from contextlib import suppress
 from functools import cache, partial
 from importlib import import_module
 from pathlib import Path
-from typing import Final, NamedTuple
+from typing import TYPE_CHECKING, Final, NamedTuple
 
 from cluster import IS_MCL_REFUSED
 from cluster.disk.durable import make_folder, write_file
@@ -25,6 +25,9 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.kernels.running import constants_of, modules_of, use_machine_code
 from quarkparsec.kernels.subset import Record
 from quarkparsec.primitives.libraries import FAILURES, OptionalLibrary, first_line
+
+if TYPE_CHECKING:
+    from quarkparsec.runners.evm.native.interpreter import MachineCode
 
 VARIABLE: Final = "QUARKPARSEC_ENGINE"
 CACHED_MAX: Final = 48
@@ -87,13 +90,11 @@ def start_engine() -> Engine:
     if wanted_engine() == "plain":
         return Engine("plain")
     with OptionalLibrary("llvmlite") as library:
-        from quarkparsec.runners.evm.native import compiler, table
+        from quarkparsec.runners.evm.native import table
         from quarkparsec.runners.evm.native.batches import BatchHost
         from quarkparsec.runners.evm.native.interpreter import NativeInterpreter
 
-        sources = [*Path(compiler.__file__).parent.parent.rglob("*.py")]
-        name = _cache_key(compiler.target(), sources)
-        machine = compiler.load(cached(cache_folder(), name, compiler.compile_machine))
+        machine = load_machine()
         load_kernels((BatchHost, Forest, ListHasher, LogEncoder, Postings))
         load_decoder()
         interpreter = NativeInterpreter(machine, os.urandom(table.SEED_BYTES))
@@ -102,8 +103,18 @@ def start_engine() -> Engine:
 
 
 @cache
+def load_machine() -> MachineCode:
+    """Load the native interpreter's machine code. Raises any error of LLVM."""
+    from quarkparsec.runners.evm.native import compiler
+
+    sources = [*Path(compiler.__file__).parent.parent.rglob("*.py")]
+    name = _cache_key(compiler.target(), sources)
+    return compiler.load(cached(cache_folder(), name, compiler.compile_machine))
+
+
+@cache
 def load_decoder() -> None:
-    """Load the kernel that decodes transactions, if it can run here. A gateway needs no other."""
+    """Load the kernel that decodes transactions, if it can run here."""
     from quarkparsec.chain.usual_transactions import UsualTransactions
 
     with OptionalLibrary("llvmlite"):

@@ -1,7 +1,4 @@
-"""Calls, gas estimates and traces in a slave. All but small calls run in a sandbox when the queue admits them.
-
-Small calls (quarkparsec/shard/calls/small_calls.py) run on the event loop, for no more time than the process has
-lately been idle. So a slave that is busy with blocks, or is flooded with calls, leaves them to its sandboxes.
+"""Heavy calls and traces in a slave. Each runs in a sandbox when the queue admits it.
 
 If a call takes too long, or its caller disconnects, its sandbox is killed. So code from clients never has to
 cooperate, and a new sandbox takes only milliseconds. Calls only read. If one has to stop, it starts over, and its
@@ -13,23 +10,20 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
-from functools import cached_property, partial
-from time import monotonic, process_time
-from typing import TYPE_CHECKING, Final
+from functools import partial
+from time import monotonic
+from typing import Final
 
 from cluster.bus.links import timeout_ms_of
 from cluster.limits import CALL_GRACE_MS, LONG_CALLS_MAX, SANDBOXES_MAX, SILENCE_MS
 from cluster.slave.open_shard import OpenShard
-from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server, pass_all_on
+from cluster.slave.sandbox import AskCluster, Sandbox, Stopped, fork_server
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Unavailable
-from quarkparsec.limits import OPEN_CALLS_MAX
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
-from quarkparsec.primitives.store import Reader, Source
 from quarkparsec.shard.calls.fair_queue import FairQueue
 from quarkparsec.shard.calls.messages import (
     WAITED_TOO_LONG,
-    ChainParameters,
     SandboxDone,
     SandboxQuery,
     SandboxResponse,
@@ -37,76 +31,9 @@ from quarkparsec.shard.calls.messages import (
     wait_ms_of,
 )
 from quarkparsec.wire.envelope import Message, raise_failure
-from quarkparsec.wire.queries import QueryRequest, ReadOnlyCall
-
-if TYPE_CHECKING:
-    from quarkparsec.shard.calls.small_calls import Lent
 
 QueuePlace = asyncio.Future[None]
 """A call's place in the queue. It is done when the call may run."""
-
-RUN_S: Final = 0.005
-"""A small call that blocks the event loop for so long is moved to a sandbox. A cold disk or the plain interpreter can
-cause that.
-"""
-
-SAVED_S_MAX: Final = 0.005
-"""The most idle time that can accumulate as a budget for small calls."""
-
-FETCHES_MAX: Final = OPEN_CALLS_MAX
-"""The most small calls that wait for other shards at once: as many as a gateway sends before it uses other slaves."""
-
-
-class LoopCalls:
-    """Runs small calls on the event loop, within a budget that is refilled by the process's idle time."""
-
-    def __init__(self, chain: ChainParameters, ask: AskCluster) -> None:
-        from quarkparsec.shard.calls.small_calls import SmallCalls
-
-        self._small: Final = SmallCalls(chain)
-        self._ask: Final = ask
-        self._fetches = 0
-        self._saved_s = SAVED_S_MAX
-        """The remaining budget. It can be negative after a slow call, and is at most `SAVED_S_MAX`."""
-        self._idle_s = monotonic() - process_time()
-        """Wall time minus CPU time, as of the last call. The difference between two readings is the idle time between
-        them.
-        """
-        self._end_s = 0.0
-
-    async def answer(self, store: Source, query: ReadOnlyCall) -> Message | None:
-        """Return the answer to `query`, or None if a sandbox must run it. Raises the same errors as a sandbox."""
-        lent: Lent = {}
-        snapshot = store.snapshot()  # each further one would need an iterator of its own
-        while isinstance(answer := self._attempt(snapshot, query, lent), list):
-            if self._fetches >= FETCHES_MAX:
-                return None
-            self._fetches += 1
-            try:
-                lent.update(zip(answer, await pass_all_on(self._ask, answer), strict=True))
-            finally:
-                self._fetches -= 1
-        return answer
-
-    def _attempt(
-        self, snapshot: Reader, query: ReadOnlyCall, lent: Lent
-    ) -> Message | list[QueryRequest] | None:
-        """Run `query` once. Return its answer, the requests for rows that it lacks, or None if it needs a sandbox."""
-        began_s = monotonic()
-        before_s, self._idle_s = self._idle_s, began_s - process_time()
-        self._saved_s = min(self._saved_s + max(self._idle_s - before_s, 0), SAVED_S_MAX)
-        if self._saved_s <= 0:
-            return None
-        self._end_s = began_s + RUN_S
-        try:
-            return self._small.answer(snapshot, query, lent, self._is_over)
-        finally:
-            ended_s = monotonic()
-            self._saved_s -= ended_s - began_s
-            self._idle_s = ended_s - process_time()  # a call's wait for the disk is no idle time
-
-    def _is_over(self) -> bool:
-        return monotonic() > self._end_s
 
 
 class Calls:
@@ -121,7 +48,6 @@ class Calls:
     def start(self) -> None:
         """Load the EVM before the first call arrives."""
         fork_server().start()
-        _ = self._on_loop
 
     async def handle(self, shard: OpenShard, query: SandboxQuery) -> Message:
         """Answer from the state of the requested epoch. Raises the sandbox's errors, and Unavailable."""
@@ -130,10 +56,6 @@ class Calls:
         # Answer before the gateway times out and blames the slave. On busy cores, messages take seconds.
         last_ms = _now_ms() + timeout_ms_of(limits, query) - SILENCE_MS
         await shard.reached(query.environment.epoch)
-        if isinstance(query, ReadOnlyCall) and (
-            small := await self._on_loop.answer(shard.store, query)
-        ):
-            return small
         is_long = False
         while True:
             async with self._place(query.client, last_ms, is_long=is_long) as place:
@@ -148,13 +70,6 @@ class Calls:
             self._end(sandbox)
 
     # --- within
-
-    @cached_property
-    def _on_loop(self) -> LoopCalls:
-        """The runner of small calls. It is created late, so that it loads the EVM while the fork server does the
-        same.
-        """
-        return LoopCalls(self._chain, self._ask)
 
     @asynccontextmanager
     async def _place(

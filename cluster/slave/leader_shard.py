@@ -205,7 +205,12 @@ class LeaderShard(OpenShard):
 
         After a crash, the master first has to decide about the block that was sealed last.
         """
-        await self._until(lambda: not isinstance(self.machine.state, Absent | Joining | Replaying))
+        await self._until(lambda: self.is_caught_up)
+
+    @property
+    def is_caught_up(self) -> bool:
+        """Whether every acknowledged transaction is visible here."""
+        return not isinstance(self.machine.state, (Absent, Joining, Replaying))
 
     async def joined(self) -> None:
         """Wait until the database says which root block names its last block. Raises Unavailable.

@@ -59,9 +59,9 @@ class OpenShard(ABC):
         self._throttle: Final = Throttle(HEAVY_QUERIES_MAX, 1, f"shard {shard_id} is busy")
         """Gives heavy queries at most half of the time."""
         self._shared_view: Shard | None = None
-        """The view that queries share, with its snapshot. It is dropped at the machine's next step, or after
-        `_SHARED_S`.
-        """
+        """The view that queries share, with its snapshot. It is dropped after `_SHARED_S`."""
+        self._shared_at = 0, 0
+        """The epoch and the number of shards for which that view was made."""
 
     @property
     @abstractmethod
@@ -83,10 +83,17 @@ class OpenShard(ABC):
         query = decode_query(request.query)
         if query.since > self.epoch or request.shard_count != self.shard_count:
             return None
-        if (shard := self._shared_view) is None:
-            shard = self._shared_view = self.shard(request.shard_count)
-            asyncio.get_running_loop().call_later(_SHARED_S, self._drop_shared_view)
+        shard = self.shared_view()
         return None if query.is_heavy(shard) else Response(encode_response(query, shard))
+
+    def shared_view(self) -> Shard:
+        """Return the view of the shard's data that the queries of this moment share."""
+        if self._shared_view is None or self._shared_at != (self.epoch, self.shard_count):
+            if self._shared_view is None:
+                asyncio.get_running_loop().call_later(_SHARED_S, self._drop_shared_view)
+            self._shared_at = self.epoch, self.shard_count
+            self._shared_view = self.shard(self.shard_count)
+        return self._shared_view
 
     async def handle(self, request: QueryRequest) -> Response:
         """Answer a query. Raises the query's errors, and Unavailable."""
@@ -186,7 +193,6 @@ class OpenShard(ABC):
 
     def _wake(self) -> None:
         """Resume the requests whose condition holds now. Call this after each step of the machine."""
-        self._shared_view = None
         if not self._waiting:
             return
         for holds, waiter in self._waiting:

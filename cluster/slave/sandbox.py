@@ -53,7 +53,6 @@ from quarkparsec.primitives.duty_cycle import DutyCycle
 from quarkparsec.primitives.store import Reader
 from quarkparsec.shard.calls.messages import (
     WAITED_TOO_LONG,
-    AskShards,
     ChainParameters,
     ForwardedQuery,
     FromSandbox,
@@ -65,7 +64,6 @@ from quarkparsec.shard.calls.messages import (
     SandboxTask,
     Scan,
     Scanned,
-    ShardAnswers,
     Value,
 )
 from quarkparsec.shard.calls.remote_reader import forwarding_cost_ms
@@ -255,14 +253,11 @@ class Sandbox(asyncio.Protocol):
 
     async def _reply(
         self, snapshot: Reader, query: SandboxRead
-    ) -> tuple[Value | Scanned | ShardAnswers | Message, float]:
+    ) -> tuple[Value | Scanned | Message, float]:
         """Return the answer to a sandbox's read, and the milliseconds that it has cost this slave or other shards."""
         if isinstance(query, ForwardedQuery):
             answer = await pass_on(self._ask_cluster, query)
             return answer, forwarding_cost_ms(query, answer)
-        if isinstance(query, AskShards):
-            answers: list[Any] = await pass_all_on(self._ask_cluster, query.requests)
-            return ShardAnswers(answers), sum(map(forwarding_cost_ms, query.requests, answers))
         return await _read(snapshot, query)
 
     async def _exchange(self, sent: Any) -> FromSandbox:
@@ -403,13 +398,6 @@ async def pass_on(ask: AskCluster, query: ForwardedQuery) -> Message:
         return to_failure(Unavailable(f"{who} didn't answer in time, try again in a moment"))
     except QuarkparsecError as error:
         return to_failure(error)
-
-
-async def pass_all_on(ask: AskCluster, requests: list[QueryRequest]) -> list[Message]:
-    """Forward `requests` concurrently, and return their answers or errors."""
-    if len(requests) == 1:  # it needs no task
-        return [await pass_on(ask, requests[0])]
-    return await asyncio.gather(*[pass_on(ask, request) for request in requests])
 
 
 def _task(query: SandboxQuery, snapshot: Reader) -> SandboxTask:

@@ -50,7 +50,7 @@ from quarkparsec.shard.calls.messages import (
 )
 from quarkparsec.shard.calls.reconnaissance import StartTimer, answer_in_sandbox
 from quarkparsec.shard.calls.remote_reader import reader_of
-from quarkparsec.shard.calls.row_cache import RowCache
+from quarkparsec.shard.calls.state_reader import KeptRows
 from quarkparsec.wire.envelope import Failure, raise_failure, to_failure
 from quarkparsec.wire.frames import FrameBuffer, frame
 
@@ -79,19 +79,19 @@ class SandboxProcess:
         """Answer tasks until the slave is gone or the memory runs out."""
         with contextlib.suppress(ConnectionError, MemoryError):
             chain = answer_of("the slave", self._receive(), ChainParameters)
-            cache = RowCache(chain.first_block)
+            kept = KeptRows()
             self._send(SandboxReady(os.getpid()))
             while isinstance(task := self._receive(), SandboxTask):
                 began_s = time.process_time()
-                response = self._handle(chain, cache, task)
+                response = self._handle(chain, kept, task)
                 self._send(SandboxDone(response, (time.process_time() - began_s) * 1000))
 
     def _handle(
-        self, chain: ChainParameters, cache: RowCache, task: SandboxTask
+        self, chain: ChainParameters, kept: KeptRows, task: SandboxTask
     ) -> SandboxResponse:
         try:
             timers = _timers(wait_ms_of(task.query, chain.limits))
-            return answer_in_sandbox(chain, reader_of(task, cache, self._ask), task.query, timers)
+            return answer_in_sandbox(chain, reader_of(task, kept, self._ask), task.query, timers)
         except QuarkparsecError as error:
             return to_failure(error)
 

@@ -21,8 +21,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.calls.dispatch import ExecutingQuery, run_query, time_ms_of
 from quarkparsec.shard.calls.messages import parameters_of
 from quarkparsec.shard.calls.reconnaissance import StartTimer
-from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
 from quarkparsec.shard.index.searching import search
 from quarkparsec.shard.index.steps import finish
 from quarkparsec.shard.queries.activity import SumBalances
@@ -69,9 +68,9 @@ class Reading:
                 query.handle(self._shard(shard_of(key, message.shard_count), pending))
             )
 
-        # No shard reports amendments and reverts as changes. So a cached row is valid only for its block and query.
+        # Amendments and reverts change a block's state, so no row outlasts its query.
         snapshot, epoch = self._reader(shard_id, pending), message.environment.epoch
-        reader = StateReader(snapshot, ask, RowCache(epoch + 1), message.shard_count, epoch)
+        reader = StateReader(snapshot, ask, KeptRows(), message.shard_count, epoch)
         timer = self._start_timer(time_ms_of(message, chain.limits))
         return run_query(self._parameters, reader, message, timer, self._console)
 

@@ -13,7 +13,6 @@ from quarkparsec.errors import Rejected
 from quarkparsec.jsonrpc.call_errors import CallFailed, ExecutionReverted
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.runners.call_message import TOLERANCE, CallMessage
-from quarkparsec.shard.queries.accounts import ReadAccount
 from quarkparsec.state.account import Account
 from quarkparsec.types import WORD_MAX, Epoch, Gas, Wei
 from quarkparsec.wire.amounts import to_amount
@@ -38,7 +37,7 @@ async def estimate_without_price(
     gas = await node.estimate_gas(free, epoch)
     if gas == TRANSACTION_GAS or free.overrides != NO_OVERRIDES:
         return gas
-    sender = await node.request(ReadAccount(free.sender, epoch))
+    sender = await node.account(free.sender, epoch)
     if sender is None or not is_wallet(free, sender) or not (price := await quote_price()):
         return gas
     with suppress(Rejected):  # a price that the client hasn't named refuses nothing
@@ -57,7 +56,7 @@ async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: E
     """Estimate the gas of `priced`, whose price the node has chosen, even if its sender can't pay for the gas yet.
     Raises Rejected.
     """
-    sender = await node.request(ReadAccount(priced.sender, epoch))
+    sender = await node.account(priced.sender, epoch)
     balance = sender.balance if sender else 0
     most = rules_in_force(node.head().next_rules, node.first_rules).transaction_gas_limit
     plenty = min(most, priced.gas_limit)

@@ -27,8 +27,9 @@ from quarkparsec.jsonrpc.node import (
     Simulation,
 )
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.shard.queries.accounts import AccountInfo, ReadAccount, info_of
+from quarkparsec.shard.queries.accounts import AccountInfo, ReadAccount
 from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.state.account import Account
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Epoch,
@@ -82,8 +83,11 @@ class KeyNode:
         outcomes = iter(await self._cluster.submit(ours))
         return [next(outcomes) if refusal is None else refusal for refusal in refusals]
 
-    async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
-        return info_of(await self.request(ReadAccount(recipient, epoch)))
+    async def account(self, recipient: Recipient, epoch: Epoch) -> Account | None:
+        return await self.request(ReadAccount(recipient, epoch))
+
+    async def pending_nonce(self, recipient: Recipient, key: ShardKey | None = None) -> int:
+        return await self._cluster.pending_nonce(recipient, self._key if key is None else key)
 
     async def account_infos(
         self, recipients: Sequence[Recipient], epoch: Epoch

@@ -10,6 +10,9 @@ SMALL_RESPONSE_BYTES_MAX: Final = 2**16
 MEMORY_BUDGET_BYTES: Final = 128 * 2**20
 """Memory for large answers that one port is making or sending."""
 
+SHARED_ANSWER_BYTES_MAX: Final = 2**20
+"""The largest block that a gateway keeps encoded for all clients: one with 15,000 hashes."""
+
 FILTER_BLOCKS_MAX: Final = 16_384
 """Blocks that one poll of a filter covers. At 50 a second, that is longer than a filter lives without a poll, so even
 the rarest polls keep up. The next poll goes on from there."""
@@ -52,9 +55,9 @@ loses little by asking again."""
 SYNC_WAIT_MS_MAX: Final = 20_000
 """The longest wait that a client can ask for: two thirds of the time for one answer."""
 
-BLOCK_WAITS_MAX: Final = 256
-"""Requests that wait for blocks. Each of them looks for its transaction after every block. So all together cost as
-much as a few thousand lookups a second."""
+BLOCK_WAITS_MAX: Final = 4_096
+"""Requests that wait for blocks: two for each connection, because one client may have only half of them. Each adds a
+key to a multi-get after every block."""
 
 NAMED_BLOCK_WAIT_MS: Final = 2_000
 """How long a follower holds a request that names a block beyond its head. It usually lags by a tenth of that."""

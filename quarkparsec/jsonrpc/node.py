@@ -20,7 +20,7 @@ An implementation must keep these rules:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
 from typing import Any, NamedTuple, Protocol, TypeVar
 
@@ -40,6 +40,7 @@ from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.queries.accounts import AccountInfo
 from quarkparsec.shard.queries.blocks import MinedTransaction
 from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.state.account import Account
 from quarkparsec.types import (
     Address,
     Epoch,
@@ -48,6 +49,7 @@ from quarkparsec.types import (
     Hash32,
     Recipient,
     ShardId,
+    ShardKey,
     Slot,
     Stage,
 )
@@ -382,6 +384,9 @@ class Node(Protocol):
     ) -> MinedTransaction | BodyEntry | None:
         """Return a committed transaction, one in a txpool (as a BodyEntry), or None."""
 
+    def is_on_its_way(self, transaction_hash: Hash32) -> bool:
+        """Return whether this node has admitted a transaction so lately that no block can have it yet."""
+
     async def committed(
         self, transaction_hash: Hash32, client: str, limit_ms: int
     ) -> MinedTransaction | None:
@@ -414,8 +419,23 @@ class Node(Protocol):
 
     # --- execution
 
-    async def account_info(self, recipient: Recipient, epoch: Epoch) -> AccountInfo:
-        """Return the balance and the nonce of `recipient` after `epoch`."""
+    async def account(self, recipient: Recipient, epoch: Epoch) -> Account | None:
+        """Return the account of `recipient` after `epoch`, or None if it doesn't exist."""
+
+    async def pending_nonce(self, recipient: Recipient, key: ShardKey | None = None) -> int:
+        """Return the next nonce of `recipient`, at home or under `key`, after its transactions in the txpool. On a
+        follower, the source's txpool counts, too."""
+
+    async def shared(
+        self,
+        name: Hashable,
+        make: Callable[[], Awaitable[Made]],
+        *,
+        of_block: RootBlock | None = None,
+        keeps: Callable[[Made], bool] = lambda _: True,
+    ) -> Made:
+        """Return the answer called `name`, which `make` makes once for all clients if `keeps` accepts it. It must
+        follow from the block `of_block`, or else from the head and the next block's plan."""
 
     async def account_infos(
         self, recipients: Sequence[Recipient], epoch: Epoch

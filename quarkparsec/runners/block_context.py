@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Final, NamedTuple
+from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.fork import Fork
@@ -92,6 +92,9 @@ class BlockContext(NamedTuple):
 
     collect_base_fee: bool = False
     """Whether the coinbase gets the base fee with the tips (chain/fees.py)."""
+
+    evm: Mapping[Fork, Any] | None = None
+    """The EVM's `Rules` in each fork, if they aren't this process's usual ones (shard/calls/light_calls.py)."""
 
     @property
     def burned_per_gas(self) -> Wei:

@@ -14,7 +14,7 @@ for one transaction.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Set
+from collections.abc import Iterable, Mapping
 from itertools import repeat
 from typing import Any, Final, NamedTuple
 
@@ -158,10 +158,9 @@ class Journal:
             if where not in _PAYMENT_FIELDS:
                 self.version = object()
 
-    def forget_run(self, accessed: Set[bytes] = frozenset()) -> None:
-        """After a rollback, clear what a rollback keeps: the accessed keys, except those in `accessed`, and the list
-        of created contracts."""
-        self.accessed.intersection_update(accessed)
+    def forget_run(self) -> None:
+        """After a rollback, clear what a rollback keeps: the accessed keys, and the list of created contracts."""
+        self.accessed.clear()
         self.newborn.clear()
         self.has_assigned_frame_key = False
 

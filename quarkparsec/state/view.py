@@ -13,7 +13,7 @@ from typing import Final, Protocol
 from quarkparsec.errors import PrunedHistory, Rejected
 from quarkparsec.limits import STORAGE_ROWS_MAX
 from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
-from quarkparsec.state.account import UNSEALED_ROOT, Account
+from quarkparsec.state.account import UNSEALED_ROOT, Account, plain_user
 from quarkparsec.state.history import (
     changed_keys,
     earlier_values,
@@ -84,7 +84,7 @@ class StateView:
     def account(self, recipient: Recipient, key: ShardKey | None = None) -> Account | None:
         """Return the account of `recipient`, in reduced form if it belongs to another shard (`visibility`). `key`
         only matters before a migration, when a predeploy had a balance for each shard key (`holder`)."""
-        encoded = self._value(account_key(recipient))
+        encoded = self.stored(account_key(recipient))
         if encoded is None:
             return None
         account = seen_in(self.place, decode_account(encoded), self.code)
@@ -95,6 +95,14 @@ class StateView:
         return account._replace(
             nonce=max(part.nonce, account.nonce), balance=part.balance, storage_root=UNSEALED_ROOT
         )
+
+    def encoded_account(self, recipient: Recipient) -> bytes:
+        """Return the encoding of `account`; b"" if there is none."""
+        encoded = self.stored(account_key(recipient))
+        if encoded and not ((user := plain_user(encoded)) and self.place.owns(user[1])):
+            account = self.account(recipient)
+            return account.encode() if account else b""
+        return encoded or b""
 
     def holder(self, recipient: Recipient, key: ShardKey | None) -> Recipient:
         """Return the address under which the balance and storage of `recipient` are stored. That is `recipient`
@@ -118,7 +126,7 @@ class StateView:
         separate storage for each shard key."""
         if recipient in self._joined:
             raise _not_joined(recipient)
-        return decode_word(self._value(storage_key(recipient, slot)))
+        return decode_word(self.stored(storage_key(recipient, slot)))
 
     def own_words(self, holders: bytes) -> dict[Slot, bytes]:
         """Return all storage words of this shard's accounts whose addresses start with `holders`: one contract, or
@@ -148,7 +156,12 @@ class StateView:
     def code(self, code_hash: Hash32) -> bytes:
         return self._amended.get(code_key(code_hash)) or read_code(self._snapshot, code_hash)
 
-    def _value(self, key: bytes) -> bytes | None:
+    def stored_code(self, code_hash: Hash32) -> bytes | None:
+        """Return the code with `code_hash`, or None. Unlike with `code`, a shard that lacks it isn't damaged."""
+        return self._snapshot.get(code_key(code_hash))
+
+    def stored(self, key: bytes) -> bytes | None:
+        """Return the row of an account or a word as it is stored, or None."""
         if key in self._amended:
             return self._amended[key]
         if self._is_head:

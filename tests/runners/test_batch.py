@@ -11,7 +11,7 @@ from quarkparsec.runners import batch
 from quarkparsec.runners.batch import Batches
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.native.events import Events
-from quarkparsec.runners.evm.native.interpreter import _HostRunner
+from quarkparsec.runners.evm.native.interpreter import HostRunner
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.patterns.word_runner import WordRunner
 from quarkparsec.state.account import Spread
@@ -282,7 +282,7 @@ def test_after_a_fault_of_this_node_a_batch_has_changed_nothing(monkeypatch):
         raise MemoryError
 
     scene, batches, calls = scene_of_calls("1 0 SSTORE", 5)
-    monkeypatch.setattr(_HostRunner, "run_batch", fail)
+    monkeypatch.setattr(HostRunner, "run_batch", fail)
     batches.begin(10**6)
     assert all(batches.add(call, KEY, is_call=True) for call in calls)
     with native():
@@ -300,7 +300,7 @@ def test_quitting_a_debugger_in_a_kernel_is_no_fault_to_get_by_without(monkeypat
         return [], None
 
     _, batches, (call,) = scene_of_calls("1 0 SSTORE", 1)
-    monkeypatch.setattr(_HostRunner, "run_batch", stop_at_a_breakpoint)
+    monkeypatch.setattr(HostRunner, "run_batch", stop_at_a_breakpoint)
     batches.begin(10**6)
     assert batches.add(call, KEY, is_call=True)
     with native(), pytest.raises(bdb.BdbQuit):

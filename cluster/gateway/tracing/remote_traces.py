@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.gateway.remote_calls import RemoteCalls
+from cluster.gateway.calls import Calls
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import burned_per_gas
@@ -39,7 +39,7 @@ class RemoteTraces:
     def __init__(
         self,
         router: Router,
-        calls: RemoteCalls,
+        calls: Calls,
         read_receipts: Callable[[Sequence[ReadReceipts]], Awaitable[Sequence[Sequence[Receipt]]]],
     ) -> None:
         self._read_receipts: Final = read_receipts

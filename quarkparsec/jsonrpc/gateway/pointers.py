@@ -15,7 +15,7 @@ from typing import Final
 from quarkparsec.errors import InvalidInput
 from quarkparsec.primitives.cache import ExpiringCache
 from quarkparsec.root.topology import Topology
-from quarkparsec.types import Hash32, ShardKey, shard_of
+from quarkparsec.types import Hash32, ShardId, ShardKey, shard_of
 
 POINTERS_MAX: Final = 400_000
 """Pointers that a slave keeps: 50 MB, and at least a minute of its share of a full load."""
@@ -41,8 +41,12 @@ def has_pointers(topology: Topology) -> bool:
 
 def pointer_slave_of(transaction_hash: Hash32, topology: Topology) -> str:
     """Return the slave that stores the pointer to a transaction."""
-    key = ShardKey(int.from_bytes(transaction_hash[-4:]))
-    return topology.holder(shard_of(key, topology.shard_count))
+    return topology.holder(pointer_shard_of(transaction_hash, topology))
+
+
+def pointer_shard_of(transaction_hash: Hash32, topology: Topology) -> ShardId:
+    """Return the shard whose leader stores the pointer to a transaction."""
+    return shard_of(ShardKey(int.from_bytes(transaction_hash[-4:])), topology.shard_count)
 
 
 def encode_pointer(transaction_hash: Hash32, sender_key: ShardKey, frame_key: ShardKey) -> bytes:

@@ -36,7 +36,7 @@ from quarkparsec.jsonrpc.views.load import load_view
 from quarkparsec.jsonrpc.views.rules import rules_view
 from quarkparsec.jsonrpc.views.status import pending_view, ticket_view
 from quarkparsec.root.load.advice import unknown
-from quarkparsec.shard.queries.accounts import ReadAccount, ReadPendingNonce
+from quarkparsec.shard.queries.accounts import ReadAccount
 from quarkparsec.shard.queries.blocks import MinedTransaction, ReadBlock, ReadIndexProgress
 from quarkparsec.state.account import Spread
 from quarkparsec.types import Address, Hash32, Recipient, ShardId, home_key, shard_of
@@ -107,9 +107,7 @@ async def get_balance(node: Node, address: Address, block: BlockReference) -> st
 async def get_transaction_count(node: Node, address: Address, block: BlockReference) -> str:
     """The nonce at an address; with "pending", the nonce after its transactions in the pool."""
     if block is Tag.PENDING:
-        return quantity(
-            await node.request(ReadPendingNonce(address.recipient, key=address.shard_key))
-        )
+        return quantity(await node.pending_nonce(address.recipient, address.shard_key))
     epoch = await resolve_state(node, block)
     account = await node.request(ReadAccount(address.recipient, epoch, key=address.shard_key))
     return quantity(account.nonce if account else 0)

@@ -8,29 +8,24 @@ The state shows the accounts of all shards (shard/calls/cluster_state.py), so a 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Set
-from itertools import groupby
-from operator import attrgetter
-from typing import Final, NamedTuple
+from collections.abc import Callable, Set
+from typing import NamedTuple
 
 from quarkparsec.chain.fees import effective_gas_price, gas_after_refund, intrinsic_and_floor_gas
 from quarkparsec.chain.log import Log
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.authorizations import apply_authorizations
 from quarkparsec.runners.evm.faults import reason_for
 from quarkparsec.runners.evm.forks import rules_in
 from quarkparsec.runners.evm.outermost import make_warm, run_outermost
-from quarkparsec.runners.evm.rules import Rules
 from quarkparsec.runners.evm.runner import end
 from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.outcome import BatchResult
 from quarkparsec.runners.validity import GasTerms, check_type, insufficient_funds, is_named_account
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import RECIPIENT_BYTES, Gas, Recipient, Slot, Wei
-
-_ALL_BUT_DATA: Final = attrgetter(*[name for name in CallMessage._fields if name != "data"])
 
 Effects = dict[object, object]
 """What a call does, apart from its fee: its output, each log, and each account and word that it changes."""
@@ -67,8 +62,11 @@ def call(
 
     Raises Rejected if the call can't start (funds, fee cap, intrinsic gas), and OutOfTime if it takes too long.
     """
-    (result,) = call_each(journal, (call,), block, out_of_time)
-    return result
+    seen, terms = prepare(journal, call, block)
+    try:
+        return _run(_begin(journal, call, seen, terms, out_of_time), call)
+    finally:
+        journal.rollback(0)
 
 
 class Trial(NamedTuple):
@@ -125,34 +123,6 @@ def _effects(world: World) -> Effects:
         if (word := entry.storage.get(slot)) != entry.loaded.get(slot):
             effects[key] = word
     return effects
-
-
-def call_each(
-    journal: Journal,
-    calls: Iterable[CallMessage],
-    block: BlockContext,
-    out_of_time: Callable[[], bool],
-    rules: Rules | None = None,
-    hashed: dict[int, bytes] | None = None,
-) -> Iterator[CallResult]:
-    """Run each of `calls` on top of the journal, yield its result, and undo it before the next. Raises the errors of
-    `call`.
-
-    Consecutive calls that differ only in their data share their setup: charging the sender and warming keys. `rules`
-    replace those of `block`. `hashed` collects the short inputs that the calls hash.
-    """
-    for _, group in groupby(calls, _ALL_BUT_DATA):
-        alike = list(group)
-        seen, terms = prepare(journal, alike[0], block)
-        try:
-            world = _begin(journal, alike[0], seen, terms, out_of_time, rules)
-            interpreter.watch_hashes(world, hashed)
-            start, accessed = world.checkpoint(), frozenset(journal.accessed)
-            for member in alike:
-                yield _run(world, member)
-                world.restart(start, accessed)
-        finally:
-            journal.rollback(0)
 
 
 def prepare(
@@ -219,14 +189,16 @@ def _terms(call: CallMessage, block: BlockContext) -> GasTerms:
         if call.to is None:
             raise Rejected("EIP-7702 transaction cannot be used to create contract")
     price = effective_gas_price(call, block.base_fee)
-    return GasTerms(*_gas_of_data(call, block), price, Wei(price - block.burned_per_gas))
+    return GasTerms(
+        *gas_of_data(call, block, call.gas_limit), price, Wei(price - block.burned_per_gas)
+    )
 
 
-def _gas_of_data(call: CallMessage, block: BlockContext) -> tuple[Gas, Gas]:
-    """Return the intrinsic gas and the floor. Raises GasTooLow."""
+def gas_of_data(call: CallMessage, block: BlockContext, gas_limit: int) -> tuple[Gas, Gas]:
+    """Return the intrinsic gas and the floor of `call`. Raises GasTooLow if `gas_limit` is below either."""
     both = intrinsic_and_floor_gas(call, block.fork)
-    if call.gas_limit < max(both):
-        raise GasTooLow(f"intrinsic gas too low: have {call.gas_limit}, want {max(both)}")
+    if gas_limit < max(both):
+        raise GasTooLow(f"intrinsic gas too low: have {gas_limit}, want {max(both)}")
     return both
 
 
@@ -236,12 +208,9 @@ def _begin(
     block: BlockContext,
     terms: GasTerms,
     out_of_time: Callable[[], bool],
-    rules: Rules | None = None,
 ) -> World:
     journal.begin_transaction(call.frame_key)
-    world = World(
-        journal, block, rules or rules_in(block), call.sender, terms.gas_price, out_of_time
-    )
+    world = World(journal, block, rules_in(block), call.sender, terms.gas_price, out_of_time)
     journal.charge(call.sender, call.gas_limit * terms.gas_price)
     make_warm(world, call.to, call.access_list)
     apply_authorizations(world, call.authorizations)
@@ -250,7 +219,7 @@ def _begin(
 
 def _run(world: World, call: CallMessage) -> CallResult:
     journal, limit = world.journal, call.gas_limit
-    intrinsic, floor = _gas_of_data(call, world.block)
+    intrinsic, floor = gas_of_data(call, world.block, limit)
     outermost = run_outermost(world, call.to, call.value, call.data, limit - intrinsic)
     spent = limit - outermost.gas_left
     gas_used = gas_after_refund(spent, world.refund, floor)
@@ -263,6 +232,14 @@ def _run(world: World, call: CallMessage) -> CallResult:
         tuple(world.stubs),
         journal.accessed.difference([entry.recipient for entry in journal.newborn]),
     )
+
+
+def result_of(found: BatchResult, gas_limit: int, floor: int) -> CallResult:
+    """Return the result of a call with `gas_limit` that has run in a host alone. `floor` is its least charge."""
+    spent = gas_limit - found.gas_left
+    gas_used = gas_after_refund(spent, 0 if found.error else found.refund, floor)
+    refund = Gas(max(spent - gas_used, 0))
+    return CallResult(gas_used, refund, found.output, found.error, (), set(found.accessed))
 
 
 def _check_funds(journal: Journal, call: CallMessage, gas: int) -> None:

@@ -23,7 +23,7 @@ from contextlib import suppress
 from functools import partial, reduce
 from itertools import pairwise
 from operator import or_
-from typing import Final, NamedTuple, cast
+from typing import Final, NamedTuple, Protocol, cast
 
 from quarkparsec.chain.fees import TRANSACTION_GAS
 from quarkparsec.chain.log import Log
@@ -82,22 +82,57 @@ class ExceedsAllowance(NeedsMoreGas):
         self.allowance: Final = allowance
 
 
+class Trials(Protocol):
+    """Runs one call again and again on the same state."""
+
+    @property
+    def journal(self) -> Journal | None:
+        """The journal on which the call runs, if it has one."""
+
+    def funds(self) -> int:
+        """Return the wei that the sender can spend."""
+
+    def has_code(self) -> bool:
+        """Return whether the call's target has code."""
+
+    def run(self, block: BlockContext, gas_limit: int, bought: int) -> Trial:
+        """Run the call in `block` with `gas_limit`, as `call_with_effects` does."""
+
+
+class JournalTrials(NamedTuple):
+    """The `Trials` of any call."""
+
+    journal: Journal
+    call: CallMessage
+    out_of_time: Callable[[], bool]
+    after_run: Callable[[], None] = lambda: None
+    """May end the estimate with an error."""
+
+    def funds(self) -> int:
+        return available(self.journal, self.call)
+
+    def has_code(self) -> bool:
+        return self.call.to is not None and self.journal.has_code(self.call.to)
+
+    def run(self, block: BlockContext, gas_limit: int, bought: int) -> Trial:
+        limited = self.call._replace(gas_limit=Gas(gas_limit))
+        trial = call_with_effects(self.journal, limited, block, self.out_of_time, bought)
+        self.after_run()
+        return trial
+
+
 class _Estimator:
     """Searches for the gas limit of one call in one block, and caches its runs. The *baseline* is the run with plenty
     of gas, the highest limit."""
 
     def __init__(
-        self,
-        journal: Journal,
-        wanted: CallMessage,
-        block: BlockContext,
-        gas_cap: Gas,
-        out_of_time: Callable[[], bool],
+        self, runner: Trials, wanted: CallMessage, block: BlockContext, gas_cap: int
     ) -> None:
-        self._journal, self._wanted, self._out_of_time = journal, wanted, out_of_time
-        self._highest = _highest(journal, wanted, block, gas_cap)
+        self._runner, self._wanted = runner, wanted
+        self._highest = _highest(runner, wanted, block, gas_cap)
         # With one block for all runs, they share the interpreter's cache.
-        self._block: Final = block if wanted.max_fee_per_gas else block._replace(base_fee=Wei(0))
+        is_free = block.base_fee and not wanted.max_fee_per_gas
+        self._block: Final = block._replace(base_fee=Wei(0)) if is_free else block
         self._trials: Final[dict[tuple[int, int], Trial]] = {}
         self._bought = 0
         """The gas that the sender pays for in the baseline run."""
@@ -110,7 +145,7 @@ class _Estimator:
 
     def estimate(self) -> Gas:
         """Find the lowest limit that `suffices`, within the tolerance."""
-        is_plain = _is_plain(self._journal, self._wanted) and self._highest >= TRANSACTION_GAS
+        is_plain = _is_plain(self._runner, self._wanted) and self._highest >= TRANSACTION_GAS
         if is_plain and self.run(TRANSACTION_GAS):
             return Gas(TRANSACTION_GAS)
         spent = self._baseline_run().spent
@@ -221,11 +256,8 @@ class _Estimator:
     def _try(self, gas_limit: int, bought: int) -> Trial | None:
         """Run the call, or return the cached run. Returns None if `gas_limit` is below the intrinsic gas."""
         if (key := self._key(gas_limit, bought)) not in self._trials:
-            limited = self._wanted._replace(gas_limit=Gas(gas_limit))
             with suppress(GasTooLow):
-                self._trials[key] = call_with_effects(
-                    self._journal, limited, self._block, self._out_of_time, bought
-                )
+                self._trials[key] = self._runner.run(self._block, gas_limit, bought)
         return self._trials.get(key)
 
     def _key(self, gas_limit: int, bought: int) -> tuple[int, int]:
@@ -233,20 +265,14 @@ class _Estimator:
 
 
 def estimate_gas(
-    journal: Journal,
-    wanted: CallMessage,
-    blocks: Sequence[BlockContext],
-    gas_cap: Gas,
-    out_of_time: Callable[[], bool],
+    runner: Trials, wanted: CallMessage, blocks: Sequence[BlockContext], gas_cap: int
 ) -> Gas:
     """Return a gas limit that suffices in each of `blocks`, the candidates for the next block.
 
     `wanted.gas_limit` is the sender's own limit; below 21,000 it doesn't count. Raises AlwaysFails, and Rejected as
     `call` does. OutOfTime limits all runs together.
     """
-    first, *others = (
-        _Estimator(journal, wanted, context, gas_cap, out_of_time) for context in blocks
-    )
+    first, *others = (_Estimator(runner, wanted, context, gas_cap) for context in blocks)
     gas = first.estimate()
     expected = first.run(gas)
     for other in others:
@@ -297,21 +323,21 @@ def _bisect(suffices: Callable[[int], bool], too_low: int, enough: int, guess: i
     return Gas(enough)
 
 
-def _highest(journal: Journal, wanted: CallMessage, block: BlockContext, gas_cap: Gas) -> int:
+def _highest(runner: Trials, wanted: CallMessage, block: BlockContext, gas_cap: int) -> int:
     """Return the lowest of: the sender's own limit or else the block's, what the sender can pay for, and
     `gas_cap`."""
     highest = wanted.gas_limit if wanted.gas_limit >= TRANSACTION_GAS else block.gas_limit
     if wanted.max_fee_per_gas:
-        left = available(journal, wanted) - wanted.value
+        left = runner.funds() - wanted.value
         if left < 0:
             raise Rejected("insufficient funds for transfer")
         highest = Gas(min(highest, left // wanted.max_fee_per_gas))
     return min(highest, gas_cap)
 
 
-def _is_plain(journal: Journal, wanted: CallMessage) -> bool:
+def _is_plain(runner: Trials, wanted: CallMessage) -> bool:
     """Return whether `wanted` is a payment without data to an account without code."""
-    return wanted.to is not None and not wanted.data and not journal.has_code(wanted.to)
+    return wanted.to is not None and not wanted.data and not runner.has_code()
 
 
 class _Word(NamedTuple):

@@ -42,7 +42,7 @@ def use_interpreter(
 def rules_in(block: BlockContext) -> Rules:
     """Return the EVM's rules for `block`: those of its fork, with precompiled contracts at other addresses if a
     call's overrides have moved them."""
-    rules = RULES[block.fork]
+    rules: Rules = (block.evm or RULES)[block.fork]
     if block.precompiles is None:
         return rules
     places = block.precompiles.items()

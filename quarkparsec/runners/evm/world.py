@@ -5,7 +5,7 @@ Everything that a failed frame must undo is in the journal's undo log or in the 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Set
+from collections.abc import Callable
 from typing import Any
 
 from quarkparsec.chain.log import Log
@@ -121,15 +121,6 @@ class World:
         self.journal.rollback(undo)
         del self.logs[logs:]
         del self.destroyed[destroyed:]
-
-    def restart(self, checkpoint: Checkpoint, accessed: Set[bytes]) -> None:
-        """Reset this world for another call: roll back to `checkpoint`, taken before the outermost frame, and also
-        clear what a rollback keeps. `accessed` are the keys that were accessed at the checkpoint."""
-        self.rollback(checkpoint)
-        self.journal.forget_run(accessed)
-        self.failed_frames = 0
-        self.stubs.clear()
-        self.translations.clear()
 
     def hash(self, data: bytes) -> int:
         """Compute KECCAK256 of `data` outside of machine code. Short preimages are recorded if `hashed` is set,

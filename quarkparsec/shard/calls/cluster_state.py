@@ -1,7 +1,7 @@
 """A unified view of all shards' accounts after one epoch, so that a call finds every account wherever it runs.
 
 An account is looked up in the call's own shard first, and then by following a forwarding pointer, or at its home
-(`state.visibility`).
+(`state.visibility`). A gateway has no shard of its own, and begins at the home.
 
 If a call names an account with an explicit shard key, it gets the user's account under that key. A contract is the
 same under every key.
@@ -17,7 +17,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from quarkparsec.shard.calls.past_shard import PastShards
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import ShardRows
 from quarkparsec.state.account import UNSEALED_ROOT, Account, Spread
 from quarkparsec.state.spreading import DEPLOYER_LIST, PREFIX_BYTES, SENDER_LIST, prefix_of
 from quarkparsec.state.visibility import is_contract
@@ -32,7 +32,7 @@ class ClusterState:
 
     def __init__(
         self,
-        shards: StateReader | PastShards,
+        shards: ShardRows | PastShards,
         named: Iterable[Address] = (),
         overridden: Iterable[AccountOverride] = (),
     ) -> None:
@@ -52,7 +52,9 @@ class ClusterState:
         """Find the account of `recipient` in whichever shard it lives. Return None if it doesn't exist."""
         home = home_key(recipient)
         tried_keys: list[ShardKey] = []
-        found, key = self._look_up(recipient, ShardKey(self._shards.place.shard_id), home, home)
+        is_in_shard = self._shards.is_in_shard or self._named
+        first = ShardKey(self._shards.place.shard_id) if is_in_shard else home
+        found, key = self._look_up(recipient, first, home, home)
         while key is not None and key not in tried_keys:
             tried_keys.append(key)
             found, key = self._look_up(recipient, key, key, home)

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from quarkparsec.limits import SHARED_CALLS_MS
 from quarkparsec.operator_limits import Limits
+from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.trial import OutOfTime
-from quarkparsec.shard.calls.batch import run_calls
-from quarkparsec.shard.calls.execution import CallContext, block_of, estimate
+from quarkparsec.shard.calls.execution import CallContext, answer_call, block_of
 from quarkparsec.shard.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.shard.calls.simulation import simulate
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import ShardRows, StateReader
 from quarkparsec.shard.calls.storage_range import answer_storage
 from quarkparsec.shard.calls.tracing import trace_call, trace_transactions
 from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
@@ -28,8 +27,6 @@ def time_ms_of(query: ExecutingQuery, limits: Limits) -> int:
     """Return the limit on the CPU time of `query`, in milliseconds."""
     if isinstance(query, TraceCall | TraceTransactions):
         return min(query.options.time_ms, limits.trace_time_ms)
-    if isinstance(query, ReadOnlyCall) and query.others is not None:
-        return min(SHARED_CALLS_MS, limits.call_time_ms)
     return limits.trace_time_ms if isinstance(query, StorageQuery) else limits.call_time_ms
 
 
@@ -45,15 +42,28 @@ def run_query(
     Runs of the same query share only the rows that `reader` has read. `console` receives the console.log calls of a
     `ReadOnlyCall`; other queries print nothing.
     """
-    if isinstance(query, ReadOnlyCall):
-        block = block_of(chain, reader.snapshot, query.environment)._replace(console=console)
-        return run_calls(CallContext(chain, reader, query, block), query, out_of_time)
-    if isinstance(query, EstimateGas | ListAccesses):
-        return estimate(chain, CallContext(chain, reader, query), query, out_of_time)
-    if isinstance(query, Simulate):
-        return simulate(chain, reader, query, out_of_time)
     if isinstance(query, TraceCall):
         return trace_call(chain, reader, query, out_of_time)
     if isinstance(query, TraceTransactions):
         return trace_transactions(chain, reader, query, out_of_time)
-    return answer_storage(chain, reader, query, out_of_time)
+    if isinstance(query, StorageQuery):
+        return answer_storage(chain, reader, query, out_of_time)
+    block = block_of(chain, reader.root_hash, query.environment)
+    if isinstance(query, ReadOnlyCall):
+        block = block._replace(console=console)
+    return run_call_query(chain, reader, query, out_of_time, block)
+
+
+def run_call_query(
+    chain: ChainParameters,
+    reader: ShardRows,
+    query: ReadOnlyCall | EstimateGas | ListAccesses | Simulate,
+    out_of_time: OutOfTime,
+    block: BlockContext,
+    after_run: Callable[[], None] = lambda: None,
+) -> SandboxResponse:
+    """Run a `query` that needs only rows of the state, in the `block` that it describes. `after_run` follows each run
+    of an estimate. Raises the errors of `run_query`."""
+    if isinstance(query, Simulate):
+        return simulate(chain, reader, query, out_of_time, block)
+    return answer_call(chain, CallContext(reader, query, block), query, out_of_time, after_run)

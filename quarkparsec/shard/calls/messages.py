@@ -25,6 +25,7 @@ from quarkparsec.chain.block import ShardBlock
 from quarkparsec.chain.contract_keys import ContractKeys
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.rules import ChainRules, encode_rules
+from quarkparsec.errors import QuarkparsecError
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.types import Recipient
 from quarkparsec.wire.amounts import to_amount
@@ -56,6 +57,10 @@ WAITED_TOO_LONG: Final = (
 
 TraceQuery = TraceCall | TraceTransactions | StorageQuery
 SandboxQuery = ReadOnlyCall | EstimateGas | ListAccesses | Simulate | TraceQuery
+
+
+class TooHeavy(QuarkparsecError):
+    """A call can't run in a gateway, and needs a sandbox (`light_calls`)."""
 
 
 class ChainParameters(msgspec.Struct, frozen=True, tag=True):
@@ -153,31 +158,10 @@ class Scanned(msgspec.Struct, frozen=True, tag=True):
     are_all: bool
 
 
-class AskShards(msgspec.Struct, frozen=True, tag=True):
-    """Forward queries to several shards in parallel. Answered by ShardAnswers."""
-
-    requests: list[QueryRequest]
-
-
-class ShardAnswers(msgspec.Struct, frozen=True, tag=True):
-    """The response to AskShards: the result or the error of each request, in order."""
-
-    answers: list[Response | Failure]
-
-
 ForwardedQuery = QueryRequest | ReadRootHashes
 """The queries that a slave forwards to a shard or to the master."""
-SandboxRead = Get | Scan | ForwardedQuery | AskShards
-ToSandbox = (
-    ChainParameters
-    | SandboxTask
-    | Value
-    | Scanned
-    | Response
-    | RootHashes
-    | ShardAnswers
-    | Failure
-)
+SandboxRead = Get | Scan | ForwardedQuery
+ToSandbox = ChainParameters | SandboxTask | Value | Scanned | Response | RootHashes | Failure
 SandboxResponse = (
     CallResponse | CallResponses | AccessesResponse | Simulated | Traces | StorageWords | Failure
 )

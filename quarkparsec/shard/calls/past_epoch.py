@@ -64,7 +64,7 @@ class PastEpoch:
         """Return the initial state and the block context for re-executing the block of `shard_id`."""
         block, shard = self.block(shard_id), self.before.shard(ShardKey(shard_id))
         environment = environment_in(block, self._shard_count)
-        context = block_of(self._chain, self._reader.snapshot, environment)
+        context = block_of(self._chain, self._reader.root_hash, environment)
         return context.working_state(_ReplayedState(shard, block, self), shard.place), context
 
     def code(self, account: Address, code_hash: Hash32) -> bytes:

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Final
 
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import ShardRows
 from quarkparsec.shard.queries.accounts import Lend
 from quarkparsec.state.account import Account
 from quarkparsec.state.place import Place
@@ -22,7 +22,9 @@ from quarkparsec.wire.borrowing import EntryCopy
 class PastShards:
     """The state of all shards after a reader's epoch, divided into the `shard_count` shards of that time."""
 
-    def __init__(self, reader: StateReader, shard_count: int) -> None:
+    is_in_shard: Final = True
+
+    def __init__(self, reader: ShardRows, shard_count: int) -> None:
         self.word: Final = reader.word
         self.spread_word: Final = reader.spread_word
         self.code: Final = reader.code
@@ -57,7 +59,7 @@ class PastShards:
 class PastShard:
     """A `ShardView` of one past shard. If the shard hasn't been split since, it is its own only successor."""
 
-    def __init__(self, place: Place, reader: StateReader) -> None:
+    def __init__(self, place: Place, reader: ShardRows) -> None:
         self.place: Final = place
         self.is_local: Final = reader.place.shard_id % place.shard_count == place.shard_id
         """Whether the reader's own shard is one of this shard's successors."""

@@ -7,6 +7,9 @@ missing row. Then all those rows are fetched in bulk. The next pass finds the re
 Only a run that has seen no placeholder produces a result, so reconnaissance changes none. The number of passes, their
 time and the rows that they fetch are limited. Afterwards the call runs with its full time limit, and requests the
 remaining rows one by one. So a chain of dependent reads costs one query for each link, and a fixed number of runs.
+
+A client often repeats a heavy call for each block. So the rows that its last call of the same function has read are
+fetched in bulk at the start.
 """
 
 from __future__ import annotations
@@ -24,20 +27,14 @@ from quarkparsec.limits import (
     RECONNAISSANCE_RUNS_MAX,
     SINGLE_QUERIES_MAX,
 )
-from quarkparsec.runners.call_message import decode_call
 from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.calls.dispatch import CallQuery, ExecutingQuery, run_query, time_ms_of
-from quarkparsec.shard.calls.execution import CallContext
 from quarkparsec.shard.calls.messages import ChainParameters, SandboxResponse
-from quarkparsec.shard.calls.spread_ahead import learn_from_miss, predicted_keys
 from quarkparsec.shard.calls.state_reader import StateReader
-from quarkparsec.types import ShardId
-from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
+from quarkparsec.types import SELECTOR_BYTES, ShardId
+from quarkparsec.wire.queries import CallResponses, EstimateGas, ListAccesses, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import TraceCall
-
-PROFILING_MS: Final = 50
-"""CPU time for profiling which words of spread contracts a function reads. It isn't charged to the call."""
 
 StartTimer = Callable[[int], OutOfTime]
 """Starts a timer for the given milliseconds of CPU time, and returns a function that says if it has expired."""
@@ -47,18 +44,16 @@ def answer_in_sandbox(
     chain: ChainParameters, reader: StateReader, query: ExecutingQuery, start_timer: StartTimer
 ) -> SandboxResponse:
     """Run `query`, with reconnaissance if that can help. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    is_batch = isinstance(query, ReadOnlyCall) and query.others is not None
-    # A re-executed block contains what it needs of other shards, and a batch has no time for a second run.
-    if is_batch or not isinstance(query, CallQuery):
+    if isinstance(query, ReadOnlyCall) and query.others is not None:
+        return CallResponses([None] * (1 + len(query.others)))
+    if not isinstance(query, CallQuery):  # a re-executed block has what it needs of other shards
         return run_query(chain, reader, query, start_timer(time_ms_of(query, chain.limits)))
     if isinstance(query, Simulate):
         return _run_with_reconnaissance(chain, reader, query, start_timer)
-    call = decode_call(query.call)
-    reader.fetch_spread_words(predicted_keys(reader, (call,)))
+    function = query.client, query.shard_count, query.call.to, query.call.data[:SELECTOR_BYTES]
+    reader.prefetch(reader.kept.used.get(function) or {})
     answer = _run_with_reconnaissance(chain, reader, query, start_timer)
-    if reader.has_missed_spread_word:
-        make_context = partial(CallContext, chain, reader, query)
-        learn_from_miss(reader, call, make_context, start_timer(PROFILING_MS))
+    reader.kept.used.put(function, reader.used)
     return answer
 
 

@@ -22,47 +22,30 @@ from quarkparsec.limits import (
 )
 from quarkparsec.shard.blocks.rows import ROOT, epoch_of
 from quarkparsec.shard.calls.messages import (
-    AskShards,
     ForwardedQuery,
     Get,
     SandboxRead,
     SandboxTask,
     Scan,
     Scanned,
-    ShardAnswers,
     Value,
 )
-from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.state_reader import StateReader
-from quarkparsec.shard.queries.accounts import ReadWords
+from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
 from quarkparsec.shard.queries.query import Query, Result
 from quarkparsec.shard.queries.table import encode_query, read_response
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
 from quarkparsec.types import shard_of
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
-from quarkparsec.wire.envelope import Message, raise_failure
 from quarkparsec.wire.queries import QueryRequest, Response
 
 AskSlave = Callable[[SandboxRead], object]
 """Sends a request to the slave that has the database open, and returns its response."""
 
 
-def reader_of(task: SandboxTask, cache: RowCache, ask: AskSlave) -> StateReader:
+def reader_of(task: SandboxTask, kept: KeptRows, ask: AskSlave) -> StateReader:
     """Return a reader of the state on which `task` runs. Raises Elsewhere, PrunedHistory."""
-    remote, count, epoch = (
-        RemoteReader(task, ask),
-        task.query.shard_count,
-        task.query.environment.epoch,
-    )
-    return StateReader(
-        remote,
-        remote.request,
-        cache,
-        count,
-        epoch,
-        fetches_ahead=True,
-        ask_words=remote.request_words,
-    )
+    remote, query = RemoteReader(task, ask), task.query
+    return StateReader(remote, remote.request, kept, query.shard_count, query.environment.epoch)
 
 
 class RemoteReader:
@@ -99,12 +82,6 @@ class RemoteReader:
         answer = self._ask(request_for(query, self._task.query.shard_count))
         return read_response(query, answer_of("the slave", answer, Response).value)
 
-    def request_words(self, queries: list[ReadWords]) -> list[list[int]]:
-        """Send `queries` to their shards in parallel, and return the words of each; [] for a query that failed."""
-        asked = AskShards([request_for(query, self._task.query.shard_count) for query in queries])
-        answers = answer_of("the slave", self._ask(asked), ShardAnswers).answers
-        return list(map(words_of, queries, answers))
-
     def _old_hash(self, key: bytes) -> bytes:
         """Fetch from the master a block hash that the shard no longer has. Raises Unavailable, PrunedHistory."""
         number = epoch_of(key, ROOT)
@@ -125,16 +102,6 @@ def request_for(query: Query[Any, Any], shard_count: int) -> QueryRequest:
     if not isinstance(key, int):
         raise InvariantBroken("only a gateway knows where an account lives")
     return QueryRequest(shard_of(key, shard_count), shard_count, encode_query(query))
-
-
-def result_of(query: Query[Any, Result], answer: Message) -> Result:
-    """Decode a shard's `answer` to `query`. If the answer is a failure, raise its error."""
-    return read_response(query, answer_of("a shard", raise_failure(answer), Response).value)
-
-
-def words_of(query: ReadWords, answer: Message) -> list[int]:
-    """Decode the prefetched words in `answer`; [] if the shard is unreachable, or too old to know this query."""
-    return read_response(query, answer.value) if isinstance(answer, Response) else []
 
 
 def forwarding_cost_ms(query: ForwardedQuery, answer: object) -> float:

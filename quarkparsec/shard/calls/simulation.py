@@ -53,10 +53,10 @@ from quarkparsec.runners.validity import (
     check_nonce,
 )
 from quarkparsec.shard.calls.cluster_state import ClusterState
-from quarkparsec.shard.calls.execution import EVERYWHERE, block_of, state_of, timed_out
+from quarkparsec.shard.calls.execution import EVERYWHERE, state_of, timed_out
 from quarkparsec.shard.calls.messages import ChainParameters
 from quarkparsec.shard.calls.overriding import override
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import ShardRows
 from quarkparsec.state.history_contract import (
     HISTORY_ADDRESS,
     HISTORY_CODE,
@@ -107,11 +107,12 @@ class Refused(Rejected):
 
 def simulate(
     chain: ChainParameters,
-    reader: StateReader,
+    reader: ShardRows,
     query: Simulate,
     out_of_time: Callable[[], bool],
+    first: BlockContext,
 ) -> Simulated:
-    """Run the simulated blocks of `query`. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    """Run the simulated blocks of `query`, which describes the block `first`. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
     try:
         planned = planned_blocks(query)
         calls = (
@@ -120,16 +121,15 @@ def simulate(
         named = {address for call in calls for address in call.unsigned().named}
         overridden = (account for block in planned for account in block.overrides.accounts)
         state = state_of(reader, query.environment, named, overridden)
-        simulation = _Simulation(
-            state,
-            block_of(chain, reader.snapshot, query.environment),
-            query,
-            out_of_time,
-            chain.limits.call_gas,
-        )
+        simulation = _Simulation(state, first, query, out_of_time, chain.limits.call_gas)
         for address in named:
             simulation.journal.ensure(address)
-        return Simulated(tuple([simulation.run(block) for block in planned]))
+        blocks = []
+        for block in planned:
+            if out_of_time():  # a block without calls checks nothing
+                raise timed_out(chain.limits)
+            blocks.append(simulation.run(block))
+        return Simulated(tuple(blocks))
     except Refused as refusal:
         return Simulated((), BrokenRule(refusal.code, str(refusal)))
     except OutOfTime as error:

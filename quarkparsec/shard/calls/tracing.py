@@ -39,7 +39,7 @@ from quarkparsec.runners.trial import Trial
 from quarkparsec.runners.validity import GasTerms, check
 from quarkparsec.shard.blocks.replay import Due, run_lanes
 from quarkparsec.shard.blocks.store import BlockStore
-from quarkparsec.shard.calls.execution import CallContext
+from quarkparsec.shard.calls.execution import CallContext, block_of
 from quarkparsec.shard.calls.messages import ChainParameters
 from quarkparsec.shard.calls.overriding import top_up
 from quarkparsec.shard.calls.past_epoch import PastEpoch
@@ -97,7 +97,7 @@ def trace_call(
     out_of_time: Clock,
 ) -> Traces:
     """Trace a call on committed state. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
-    context = CallContext(chain, reader, query)
+    context = CallContext(reader, query, block_of(chain, reader.root_hash, query.environment))
     journal, call, block = context.journal, context.call, context.block
     if query.options.tracer == "parityReplay":
         # Parity's trace_call funds the sender; geth's tracers don't.

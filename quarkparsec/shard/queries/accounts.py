@@ -24,7 +24,6 @@ from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.proof import Proof
 from quarkparsec.state.readers.shard import ShardReader
-from quarkparsec.state.stored import decode_flat_keys
 from quarkparsec.state.view import ShardView, StateView
 from quarkparsec.state.visibility import seen_under
 from quarkparsec.types import (
@@ -126,8 +125,7 @@ class ReadAccountInfos(
 ):
     """Read the balances and nonces of accounts in one shard; None for contracts that live elsewhere.
 
-    An account's home has a forwarding pointer to such a contract (`state/visibility.py`), so the caller needn't query
-    the directory first.
+    Only gateways of release 0.11.0 ask this.
     """
 
     def handle(self, shard: Shard) -> list[SentAccountInfo | None]:
@@ -244,7 +242,7 @@ class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
 
 
 class ReadWords(ShardQuery[list[bytes], list[int]], frozen=True):
-    """Read words by recipient ‖ slot, without their accounts. The caller knows that those live in this shard."""
+    """Read words by recipient ‖ slot, without their accounts. Only slaves of release 0.11.0 ask this."""
 
     epoch: Epoch
     keys: list[bytes]
@@ -267,23 +265,16 @@ class ReadWords(ShardQuery[list[bytes], list[int]], frozen=True):
 
 
 class ReadChangedKeys(ShardQuery[list[bytes] | None, list[bytes] | None], frozen=True):
-    """Read the keys of the accounts and words that changed in the blocks after `after`, up to `until`.
-
-    Returns None if there are too many, or if those blocks are pruned.
-    """
+    """The question of a sandbox of release 0.11.0 which of its cached rows have changed. None means all."""
 
     after: Epoch
     until: Epoch
 
-    @property
-    def since(self) -> Epoch:
-        return self.until
-
     def handle(self, shard: Shard) -> list[bytes] | None:
-        return shard.changed_lists(self.after, self.until)
+        return None
 
     def read(self, sent: list[bytes] | None) -> list[bytes] | None:
-        return None if sent is None else [key for keys in sent for key in decode_flat_keys(keys)]
+        return sent
 
 
 class ReadPendingNonce(KeyQuery[int, Nonce], frozen=True, kw_only=True):

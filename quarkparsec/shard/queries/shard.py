@@ -7,15 +7,14 @@ from typing import Final
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere
-from quarkparsec.limits import CHANGED_BLOCKS_MAX, CHANGED_KEYS_BYTES_MAX
-from quarkparsec.primitives.store import Reader, Source
+from quarkparsec.primitives.store import Source
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.index.progress import IndexProgress, read_progress
 from quarkparsec.shard.queries.state_pages import state_page
 from quarkparsec.shard.txpool.pool import Pool
-from quarkparsec.state.history import changed_lists, changes_bytes
+from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.proof import Proof, prove
-from quarkparsec.state.stored import StateHead, read_oldest, read_place
+from quarkparsec.state.stored import StateHead, read_oldest
 from quarkparsec.state.view import StateView
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
 
@@ -94,17 +93,6 @@ class Shard:
         """Return whether the lists of keys that changed after `epoch` are larger than `size_bytes`."""
         return changes_bytes(self._store, epoch, None, size_bytes) > size_bytes
 
-    def changed_lists(self, after: Epoch, until: Epoch) -> list[bytes] | None:
-        """Return the encoded list of changed keys for each block after `after`, up to `until`; None if they are too
-        many or pruned.
-
-        Raises Elsewhere after a split.
-        """
-        snapshot = self._store.snapshot()
-        if read_place(snapshot).shard_count != self._shard_count:
-            raise Elsewhere(f"shard {self._shard_id} has been split")
-        return few_changed_lists(snapshot, after, until)
-
     def state_page(
         self, epoch: Epoch, shard_count: int, start: bytes
     ) -> tuple[list[tuple[bytes, bytes]], bytes]:
@@ -127,20 +115,3 @@ class Shard:
     def size_bytes(self) -> int:
         """Return the approximate size of the database."""
         return self._store.size_bytes()
-
-
-def few_changed_lists(snapshot: Reader, after: Epoch, until: Epoch) -> list[bytes] | None:
-    """Return the encoded list of changed keys for each block after `after`, up to `until`.
-
-    Return None if the lists are too many or too large, or if they have been pruned.
-    """
-    if after < read_oldest(snapshot):
-        return None
-    lists: list[bytes] = []
-    size_bytes = 0
-    for _, encoded in changed_lists(snapshot, after, until):
-        size_bytes += len(encoded)
-        if size_bytes > CHANGED_KEYS_BYTES_MAX or len(lists) == CHANGED_BLOCKS_MAX:
-            return None
-        lists.append(encoded)
-    return lists

@@ -11,8 +11,8 @@ from unittest.mock import patch
 import orjson
 import pytest
 
+from cluster.gateway.calls import Calls
 from cluster.gateway.cluster_node import ClusterNode
-from cluster.gateway.remote_calls import RemoteCalls
 from cluster.slave.calls import Calls
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
@@ -82,7 +82,7 @@ def without_caches(identity, router, admission) -> ClusterNode:
         return info_of(await node.request(ReadAccount(recipient, epoch)))
 
     node = ClusterNode(identity, router, admission, "0")
-    node.call, node.account_info = RemoteCalls(router).call, account_info
+    node.call, node.account_info = Calls(router).call, account_info
     return node
 
 

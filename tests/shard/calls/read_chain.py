@@ -9,7 +9,7 @@ import pytest
 from msgspec.structs import replace
 
 from cluster.gateway import read_cache
-from cluster.gateway.remote_calls import environment_of
+from cluster.gateway.calls import environment_of
 from quarkparsec.chain.creation import create2_address
 from quarkparsec.development.chain import DevChain
 from quarkparsec.development.reading import Reading

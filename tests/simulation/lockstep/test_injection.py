@@ -62,8 +62,8 @@ def test_a_sample_of_calls_may_fail(play, role):
             produce,
             {"Taker.take_all", "TransferLane.step", "seal_block", "ShardState.commit"},
         ),
-        ("ordinary ones", produce, {"Batches.run", "_HostRunner.run_batch"}),
-        ("ordinary ones", follow, {"Batches.run", "_HostRunner.run_batch"}),
+        ("ordinary ones", produce, {"Batches.run", "HostRunner.run_batch"}),
+        ("ordinary ones", follow, {"Batches.run", "HostRunner.run_batch"}),
         ("a batch", produce, {"Batcher.advance", "Decider.decide", "WorkingState.take_back"}),
         (
             "a turn",

@@ -6,6 +6,7 @@ from functools import partial
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
+from quarkparsec.codec.json_text import to_json, verbatim
 from quarkparsec.codec.quantities import quantity
 from quarkparsec.jsonrpc import long_blocks
 from quarkparsec.jsonrpc.arguments.argument import Argument
@@ -17,6 +18,7 @@ from quarkparsec.jsonrpc.arguments.block import (
 )
 from quarkparsec.jsonrpc.arguments.scalars import parse_bool, parse_hash, parse_uint64
 from quarkparsec.jsonrpc.block_contents import read_entries, read_receipts
+from quarkparsec.jsonrpc.limits import SHARED_ANSWER_BYTES_MAX
 from quarkparsec.jsonrpc.long_blocks import (
     HASH_JSON_BYTES,
     LOG_JSON_BYTES,
@@ -38,16 +40,25 @@ _FULL: Final = Argument("full transactions", parse_bool)
 _INDEX: Final = Argument("index", parse_uint64)
 
 
-async def get_block(
-    node: Node, which: BlockReference, full: bool
-) -> dict[str, Any] | Stream | None:
+async def get_block(node: Node, which: BlockReference, full: bool) -> object:
     """A block with its transactions, or only with their hashes."""
     block = await find_block(node, which)
     if block is None:
         return None
+    make = partial(_encoded_block, node, block, full)
+    encoded = await node.shared(full, make, of_block=block, keeps=_is_shared)
+    return verbatim(encoded) if encoded else long_blocks.stream_block(node, block, full)
+
+
+async def _encoded_block(node: Node, block: RootBlock, full: bool) -> bytes:
+    """Return the JSON of `block`; b"" if it is so long that it must be streamed."""
     if await is_long(node, block, TRANSACTION_JSON_BYTES if full else HASH_JSON_BYTES):
-        return long_blocks.stream_block(node, block, full)
-    return await whole_block(node, block, full)
+        return b""
+    return to_json(await whole_block(node, block, full))
+
+
+def _is_shared(encoded: bytes) -> bool:
+    return len(encoded) <= SHARED_ANSWER_BYTES_MAX
 
 
 async def whole_block(node: Node, block: RootBlock, full: bool) -> dict[str, Any]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
@@ -60,8 +61,16 @@ async def fee_history(
         raise invalid_params(f"request beyond head block: requested {last}, head {head}")
     if not count:
         return {"oldestBlock": "0x0", "baseFeePerGas": [], "gasUsedRatio": []}
-    count_max = FEE_HISTORY_REWARD_BLOCKS_MAX if percentiles else FEE_HISTORY_BLOCKS_MAX
     check_kept(node, last)
+    make = partial(_kept_history, node, count, last, head, percentiles)
+    return await (node.shared((count, percentiles), make) if last == head else make())
+
+
+async def _kept_history(
+    node: Node, count: int, last: int, head: int, percentiles: tuple[float, ...]
+) -> dict[str, Any]:
+    """Build the history of up to `count` blocks, as far as they aren't pruned."""
+    count_max = FEE_HISTORY_REWARD_BLOCKS_MAX if percentiles else FEE_HISTORY_BLOCKS_MAX
     first = max(node.first_kept, last + 1 - min(count, count_max))
     while first < last:
         try:
@@ -88,12 +97,16 @@ async def quoted_price(node: Node) -> int:
 
 async def quoted_base_fee(node: Node) -> Wei:
     """Return the base fee to suggest: the higher of the latest block's, in which calls run, and the next block's."""
-    following = (await node.next_plan()).base_fee
+    following = (await node.shared("plan", node.next_plan)).base_fee
     return following and max(following, node.head().header.base_fee)  # a call may always be free
 
 
 async def quoted_tip(node: Node) -> Wei:
     """Return the priority fee that the node suggests."""
+    return await node.shared("tip", partial(_tip, node))
+
+
+async def _tip(node: Node) -> Wei:
     head = node.head().header.number
     oldest = max(min(node.first_kept, head), head + 1 - SUGGESTION_BLOCKS_MAX)
     blocks: Sequence[RootBlock] = ()

@@ -18,7 +18,6 @@ from quarkparsec.jsonrpc.methods.eth.call import check_call
 from quarkparsec.jsonrpc.methods.eth.fees import quoted_base_fee, quoted_tip
 from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import unsigned_view
-from quarkparsec.shard.queries.accounts import ReadPendingNonce
 from quarkparsec.types import WORD_MAX, Wei
 
 
@@ -26,7 +25,7 @@ async def fill_transaction(node: Node, client: Client, sending: Sending) -> dict
     """Choose the nonce, the gas and the fees that a transaction lacks: its fields in `tx`, unsigned in `raw`."""
     nonce = sending.call.nonce
     if nonce is None:
-        nonce = await node.request(ReadPendingNonce(sending.call.request.sender))
+        nonce = await node.pending_nonce(sending.call.request.sender)
     tip = await quoted_tip(node) if sending.tip is None else 0
     return await filled(node, client, sending, nonce, tip)
 

@@ -33,7 +33,6 @@ from quarkparsec.jsonrpc.views.proof import proof_view
 from quarkparsec.shard.queries.accounts import (
     Lend,
     ReadCode,
-    ReadPendingNonce,
     ReadStorage,
 )
 from quarkparsec.state.spreading import by_part
@@ -44,7 +43,8 @@ _ADDRESS: Final = Argument("address", parse_recipient)
 
 async def get_balance(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The balance of an account in wei."""
-    return quantity((await node.account_info(recipient, await resolve_state(node, block))).balance)
+    account = await node.account(recipient, await resolve_state(node, block))
+    return quantity(account.balance if account else 0)
 
 
 async def get_balances(
@@ -58,8 +58,9 @@ async def get_balances(
 async def get_transaction_count(node: Node, recipient: Recipient, block: BlockReference) -> str:
     """The nonce of an account; with "pending", the nonce after its transactions in the pool."""
     if block is Tag.PENDING:
-        return quantity(await node.request(ReadPendingNonce(recipient)))
-    return quantity((await node.account_info(recipient, await resolve_state(node, block))).nonce)
+        return quantity(await node.pending_nonce(recipient))
+    account = await node.account(recipient, await resolve_state(node, block))
+    return quantity(account.nonce if account else 0)
 
 
 async def get_transaction_counts(

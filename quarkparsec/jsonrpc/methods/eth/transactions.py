@@ -75,14 +75,16 @@ async def get_transaction_receipt(
     node: Node, client: Client, wanted: Hash32
 ) -> dict[str, Any] | Stream | None:
     """The receipt of a transaction; null until it is committed. If that will happen soon, the answer waits for it."""
-    found = await node.find_transaction(wanted)
-    if isinstance(found, BodyEntry):
-        if not client.may_wait:
-            return None
-        found = await node.committed(
-            wanted, client.network_address, _plus_block_interval(node, RECEIPT_WAIT_MS)
-        )
-    return await _receipt(node, client, found)
+    if not node.is_on_its_way(wanted):
+        found = await node.find_transaction(wanted)
+        if not isinstance(found, BodyEntry):
+            return await _receipt(node, client, found)
+    if not client.may_wait:
+        return None
+    limit_ms = _plus_block_interval(node, RECEIPT_WAIT_MS)
+    return await _receipt(
+        node, client, await node.committed(wanted, client.network_address, limit_ms)
+    )
 
 
 async def send_raw_transaction_sync(

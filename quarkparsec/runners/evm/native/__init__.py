@@ -9,6 +9,7 @@ destinations.
 Both interpreters give the same results, errors and accessed keys. The plain one is the oracle in tests.
 
 interpreter  runs a frame of Python's in a host
+trials       runs unsigned calls in a host, without a journal
 requests     answers the host from the journal
 flushing     keeps the host's table and the journal in step
 analyses     codes as the machine needs them, and their cache

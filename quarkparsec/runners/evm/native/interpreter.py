@@ -6,6 +6,7 @@ import ctypes
 import mmap
 from collections.abc import Callable, Sequence
 from ctypes import string_at
+from functools import partial
 from struct import Struct
 from typing import Any, Final, NamedTuple, cast
 
@@ -52,13 +53,13 @@ _LARGE_GAS: Final = at.KEPT_BYTES // 2
 """Below this much gas, a transaction can't touch much more of the arena than KEPT_BYTES, unless it nests calls
 deeply."""
 
-_write_frame: Final = Struct("<q2Q7q12x20s12x20s32s").pack_into
+write_frame: Final = Struct("<q2Q7q12x20s12x20s32s").pack_into
 """Writes `Registers` from `gas` to `value`."""
-_write_transaction: Final = Struct("<12x20s32s12x20s").pack_into
+write_transaction: Final = Struct("<12x20s32s12x20s").pack_into
 """Writes the mailbox from `origin` to `target`."""
 _pack_call: Final = Struct("<q2Q2q12x20s12x20s32s").pack
 """Makes a `batches.Call`."""
-_read_slot: Final = Struct(f"<{BOX.key}x20s32s").unpack_from
+read_slot: Final = Struct(f"<{BOX.key}x20s32s").unpack_from
 _decode_results: Final = msgpack.Decoder(list[BatchResult]).decode
 _RESULT: Final = slice(BOX.result, BOX.result + WORD)
 _read_gas: Final = Struct("<q").unpack_from
@@ -91,11 +92,14 @@ class NativeInterpreter:
     """Runs EVM frames in machine code. It is thread-safe, because each running transaction gets a host of its own
     from a pool."""
 
-    def __init__(self, machine: MachineCode, secret: bytes) -> None:
-        """Make the first host. `secret` seeds the tables (`table`). Raises OSError if there is no room for a host."""
+    def __init__(
+        self, machine: MachineCode, secret: bytes, memory_bytes_max: int = at.MEMORY_BYTES_MAX
+    ) -> None:
+        """Make the first host. `secret` seeds the tables (`table`). A frame with more memory than `memory_bytes_max`
+        raises MemoryError. Raises OSError if there is no room for a host."""
         self.machine: Final = machine
-        self._secret: Final = secret
-        self._idle: Final = [_HostRunner(machine, secret)]
+        self._new_runner: Final = partial(HostRunner, machine, secret, memory_bytes_max)
+        self._idle: Final = [self._new_runner()]
 
     def run(self, frame: Frame) -> None:
         """Execute the frame's code until it halts. Raises VMError; and OSError, before anything has happened, if all
@@ -124,22 +128,23 @@ class NativeInterpreter:
             runner.release(0)
             self._idle.append(runner)
 
-    def _take(self) -> _HostRunner:
+    def _take(self) -> HostRunner:
         try:
             return self._idle.pop()
         except IndexError:
-            return _HostRunner(self.machine, self._secret)
+            return self._new_runner()
 
 
-class _HostRunner:
+class HostRunner:
     """The Python side of one host."""
 
-    def __init__(self, machine: MachineCode, secret: bytes) -> None:
+    def __init__(self, machine: MachineCode, secret: bytes, memory_bytes_max: int) -> None:
         self._host: Final = guarded_host()
         self._host.step.link(machine.step_address)
         self._host.seed(secret)
         self._arena: Final[Any] = self._host.arena
         self._box: Final = Mailbox(self._arena)
+        self._box.memory_bytes_max = memory_bytes_max
         self._numbers: Final = self._box.as_numbers
         self._analyses: Final = Analyses(machine.analyse)
         self._flusher: Final = Flusher(self._host)
@@ -162,7 +167,7 @@ class _HostRunner:
         self._prepare(world, is_watched=is_watched, is_outdated=is_outdated)
         self._may_have_spread_words = not journal.notes_all_spread_slots
         price = world.gas_price.to_bytes(WORD)
-        _write_transaction(self._arena, BOX.origin, world.origin, price, message.storage_address)
+        write_transaction(self._arena, BOX.origin, world.origin, price, message.storage_address)
         # With a watcher, the host has to ask Python about each key's warmth, so that the watcher sees each access.
         has_more = journal.accessed or journal.transient or world.has_access_list or message.depth
         self._numbers[_ANSWER] = not (has_more or is_watched)
@@ -189,7 +194,7 @@ class _HostRunner:
             while request != END:
                 if request != READ_WORD:
                     self._requests.answers[request](world)
-                elif (word := read_word(*_read_slot(arena))) is not None:
+                elif (word := read_word(*read_slot(arena))) is not None:
                     arena[_RESULT], numbers[_ANSWER] = word.to_bytes(WORD), CACHEABLE
                 else:
                     break
@@ -265,7 +270,7 @@ class _HostRunner:
         analyses = self._analyses
         analysis = (analyses.fresh if frame.is_creation else analyses.of_contract)(frame.code)
         arena[start : start + size] = message.data[:]
-        _write_frame(
+        write_frame(
             arena,
             base,
             *(frame.gas, analysis.code_address, analysis.marks_address, len(frame.code), False),

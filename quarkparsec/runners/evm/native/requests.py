@@ -32,7 +32,7 @@ from quarkparsec.types import Recipient
 
 _MESSAGE: Final = Struct(f"<{FRAME.data}x4q12x20s12x20s32s")
 """The part of a frame from `data` to `value`."""
-_CODE: Final = Struct("<2Qq")
+write_code: Final = Struct("<2Qq").pack_into
 _read_slot: Final = Struct(f"<{BOX.key}x20s32s").unpack_from
 _read_call: Final = Struct(f"<{BOX.callee}x2q12x20s12x20s32s").unpack_from
 _read_popped: Final = [
@@ -100,7 +100,7 @@ class Requests:
         recipient, block = _read_slot(self._arena)[0], world.block
         code = visible_code(world, recipient)
         address, marks, _, _ = self._analyses.of_contract(code)
-        _CODE.pack_into(self._arena, BOX.code, address, marks, len(code))
+        write_code(self._arena, BOX.code, address, marks, len(code))
         if not code:
             prints = recipient == calls.CONSOLE and block.console is not None
             kind = requests.UNUSUAL_CODE if prints else requests.UNCACHEABLE_CODE
@@ -258,7 +258,8 @@ class _HostedFrame(Frame):
         before it uses the memory."""
         first, had = self.registers.memory_start, self.registers.memory_bytes
         has = self.pay_for_memory(had, start, size)
-        if has > min(at.MEMORY_BYTES_MAX, at.ARENA_BYTES - 2 * at.FRAME_BYTES - first):
+        room = at.ARENA_BYTES - 2 * at.FRAME_BYTES - first
+        if has > min(Mailbox(self._arena).memory_bytes_max, room):
             raise MemoryError
         if has > had:
             self._arena[first + had : first + has] = bytes(has - had)

@@ -10,7 +10,7 @@ from quarkparsec.kernels.running import new_instance
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.evm.native import events, host, table
 from quarkparsec.runners.evm.native.flushing import Flusher
-from quarkparsec.runners.evm.native.interpreter import _HostRunner
+from quarkparsec.runners.evm.native.interpreter import HostRunner
 from quarkparsec.state.journal import Journal
 from tests.plants import expect
 from tests.runners.assembler import assemble, deploying, returning
@@ -138,13 +138,13 @@ def ignores_the_version(monkeypatch):
 
 
 def ignores_access_lists(monkeypatch):
-    real = _HostRunner.run_first
+    real = HostRunner.run_first
 
     def run_first(self, frame):
         frame.state.has_access_list = False
         real(self, frame)
 
-    monkeypatch.setattr(_HostRunner, "run_first", run_first)
+    monkeypatch.setattr(HostRunner, "run_first", run_first)
 
 
 def tells_the_journal_no_warmth(monkeypatch):
@@ -278,7 +278,7 @@ def test_the_events_are_full_at_their_limits():
 
 def requests_of(monkeypatch, *programs):
     """The outcomes of `twice`, and for each of the two calls what the host has asked of Python."""
-    asked, serve = [], _HostRunner._serve
+    asked, serve = [], HostRunner._serve
 
     def noting(request, answer):
         return lambda world: (asked[-1].append(request), answer(world))
@@ -292,7 +292,7 @@ def requests_of(monkeypatch, *programs):
             serve(self, *arguments)
 
     with native():
-        monkeypatch.setattr(_HostRunner, "_serve", counting)
+        monkeypatch.setattr(HostRunner, "_serve", counting)
         return twice(*programs)[0], asked
 
 

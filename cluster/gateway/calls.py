@@ -1,45 +1,48 @@
-"""Calls and gas estimates of a gateway. They run on the shard of their target, as the transaction would.
+"""Calls, estimates, access lists and simulations: the block in which each runs, and where it runs.
 
-That shard finds all other accounts itself (quarkparsec/shard/calls/cluster_state.py). While its slave is busy,
-others take its calls (quarkparsec/jsonrpc/gateway/call_balancing.py).
+A gateway runs light calls itself (cluster/gateway/local_calls.py). Heavy ones and traces go to a sandbox of their
+target's shard, which finds all other accounts itself (quarkparsec/shard/calls/cluster_state.py). The answer is the
+same in both places.
 """
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Iterator, Sequence
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Final, TypeVar
+from typing import Any, Final, TypeVar, cast
 
 from msgspec.structs import replace
 
-from cluster.gateway.pending import earliest_timestamp, next_plan, pending_block
+from cluster.gateway.local_calls import LocalCalls
+from cluster.gateway.pending import clock_s, earliest_timestamp, next_plan, pending_block
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import Rejected, Unavailable, answer_of
 from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
     ContractElsewhere,
     ExecutionReverted,
     SimulationRefused,
 )
-from quarkparsec.jsonrpc.gateway.call_balancing import CallBalancer
 from quarkparsec.jsonrpc.node import Accesses, CallOutcome, Simulation, SimulationBlock
+from quarkparsec.limits import OPEN_CALLS_MAX
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.root.blocks import still_upcoming
 from quarkparsec.runners.call_message import CallMessage, encode_call
 from quarkparsec.runners.evm.faults import OUT_OF_GAS
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, ShardKey, Wei, shard_of
 from quarkparsec.wire.amounts import Amount, to_amount
+from quarkparsec.wire.envelope import Message, raise_failure
 from quarkparsec.wire.queries import (
     AccessesResponse,
     BlockEnvironment,
     CallResponse,
-    CallResponses,
     EstimateGas,
     ListAccesses,
     ReadOnlyCall,
-    SimpleCall,
 )
 from quarkparsec.wire.simulation import (
     PlannedBlock,
@@ -54,44 +57,51 @@ Response = TypeVar("Response")
 
 OneCall = ReadOnlyCall | EstimateGas | ListAccesses | TraceCall
 
+ENVIRONMENTS_MAX: Final = 8
+"""Nearly all calls run in the latest block, or in the next one."""
+
 REVERTED: Final = "execution reverted"
 
 
-class RemoteCalls:
+class Calls:
     """Read-only execution for one gateway."""
 
-    def __init__(self, router: Router) -> None:
+    def __init__(self, router: Router, local: LocalCalls | None = None) -> None:
+        """Without `local`, the gateway runs no call itself."""
+        self.counts: Final = {"gateway": 0, "sandbox": 0}
+        """How many calls have run in each place."""
         self._router: Final = router
-        self._balancer: Final = CallBalancer()
-        self._last: tuple[RootBlock, BlockEnvironment] | None = None
-        """The root block of the last call, and its environment, which the next call probably needs, too."""
+        self._local: Final = local
+        self._open: Final = Counter[str]()
+        """By slave, the calls that it hasn't answered yet."""
+        self._environments: Final[Cache[tuple[Hash32, int | None], BlockEnvironment]] = Cache(
+            ENVIRONMENTS_MAX
+        )
+        """By block: its environment, and under a second of the clock that of its predicted child."""
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         """Run a call and return its output. Raises the same errors as `Node.call`."""
         environment = await self._environment(epoch, is_next=is_next)
         return (await self._run(ReadOnlyCall, request, environment)).output
 
-    async def call_with(
-        self,
-        first: CallMessage,
-        others: list[tuple[SimpleCall, ShardKey]],
-        shard_count: int,
-        epoch: Epoch,
-    ) -> list[CallOutcome | None]:
-        """Run `first` and the `others` of its shard in one message. Return each outcome, or None for a postponed
-        call. Raises Elsewhere, Unavailable.
+    async def call_together(
+        self, client: str, requests: Sequence[CallMessage], epoch: Epoch
+    ) -> Sequence[CallOutcome | None]:
+        """Run the light ones among the `requests` of `client`, and fetch their rows together. Return the output or
+        the error of each, or None where it must run alone. Raises Unavailable.
         """
+        if self._local is None:
+            return [None] * len(requests)
         environment = await self._environment(epoch, is_next=False)
-        shard_id, call = (
-            shard_of(first.frame_key, shard_count),
-            encode_call(first, first.frame_key),
-        )
-        query = ReadOnlyCall(shard_id, shard_count, call, environment, first.client, others=others)
-        answer = await self._send(query, CallResponses)
-        keys = [first.frame_key, *[key for _, key in others]]
+        if self._needs_key(requests[0]):
+            requests = await self._with_keys(requests)
+        answers = await self._local.run(client, ReadOnlyCall, requests, environment, is_batch=True)
+        self.counts["gateway"] += len(answers) - answers.count(None)
         return [
-            self._error_of(outcome, key) if isinstance(outcome, CallResponse) else outcome
-            for outcome, key in zip(answer.outcomes, keys, strict=True)
+            (self._error_of(answer, request.frame_key) if answer.error else answer.output)
+            if isinstance(answer, CallResponse)
+            else None
+            for request, answer in zip(requests, answers, strict=True)
         ]
 
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
@@ -136,6 +146,10 @@ class RemoteCalls:
                 wanted.traces_transfers,
                 tuple([change.encode() for change in still_upcoming(parent)]),
             )
+            answer = await self._run_locally(wanted.client, ReadOnlyCall, query, environment)
+            if answer is not None:
+                return answer_of("the gateway", answer, Simulated)
+            self.counts["sandbox"] += 1
             return await self._router.slaves.request_replica(shard_id, query, Simulated)
 
         simulated = await self._router.settled(attempt)
@@ -171,9 +185,18 @@ class RemoteCalls:
         request: CallMessage,
         environment: BlockEnvironment,
     ) -> tuple[Response, ShardKey]:
-        """Route `request` and send it as a `kind` of query. Return the answer and the key of the call's frames.
+        """Run `request` as a `kind` of query, here or in a sandbox. Return the answer and the key of the call's
+        frames.
+
         Retries if shards are split or moved meanwhile.
         """
+        if self._local is not None and answer_kind is not Traces:
+            if self._needs_key(request):
+                (request,) = await self._with_keys([request])
+            answer = await self._run_locally(request.client, kind, request, environment)
+            if answer is not None:
+                return cast("Response", answer), request.frame_key
+        self.counts["sandbox"] += 1
 
         async def attempt() -> tuple[Response, ShardKey]:
             (key,) = await self._router.keys_of_calls([request])
@@ -185,39 +208,66 @@ class RemoteCalls:
 
         return await self._router.settled(attempt)
 
+    async def _run_locally(
+        self, client: str, kind: Any, call: CallMessage | Simulate, environment: BlockEnvironment
+    ) -> Message | None:
+        """Return the answer to `call`, or None if it needs a sandbox. Raises the call's errors."""
+        if self._local is None:
+            return None
+        (answer,) = await self._local.run(client, kind, (call,), environment)
+        if answer is None:
+            return None
+        self.counts["gateway"] += 1
+        return raise_failure(answer)
+
+    def _needs_key(self, request: CallMessage) -> bool:
+        """Return whether the answer to `request` can depend on the shard key of its frames."""
+        return request.key is not None or self._router.genesis.contract_calls != "any_key"
+
+    async def _with_keys(self, requests: Sequence[CallMessage]) -> list[CallMessage]:
+        keys = await self._router.keys_of_calls(requests)
+        return [
+            request._replace(frame_key=key) for request, key in zip(requests, keys, strict=True)
+        ]
+
     async def _send(self, query: OneCall, kind: type[Response]) -> Response:
-        """Send `query` to its shard, or to another slave if that shard's leader is busy. Raises the call's errors."""
+        """Send `query` to a sandbox of its shard. While that slave is flooded, the shards take turns. Raises the
+        call's errors."""
         slaves, shard_id = self._router.slaves, ShardId(query.shard_id)
         # The results of these calls depend on the shard in which they run.
         is_old = query.environment.epoch < self._router.genesis.first_block
         needs_shard = is_old or query.call.key is not None or isinstance(query, TraceCall)
-        if other := self._balancer.choose(
-            slaves.topology, shard_id, slaves.is_connected, needs_shard=needs_shard
-        ):
-            slave, moved = other[0], replace(query, shard_id=other[1])
+        if self._open[slaves.holder(shard_id)] >= OPEN_CALLS_MAX and not needs_shard:
             with suppress(Unavailable):
-                return await self._await_counted(slave, slaves.request(slave, moved, kind))
-        answer = slaves.request_replica(shard_id, query, kind)
-        return await self._await_counted(slaves.holder(shard_id), answer)
+                other = self.counts["sandbox"] % query.shard_count
+                return await self._send_counted(replace(query, shard_id=other), kind)
+        return await self._send_counted(query, kind)
 
-    async def _await_counted(self, slave: str, answer: Awaitable[Response]) -> Response:
-        """Await `answer`, and meanwhile count it as an open call of `slave` for load balancing."""
-        self._balancer.open[slave] += 1
+    async def _send_counted(self, query: OneCall, kind: type[Response]) -> Response:
+        slaves, shard_id = self._router.slaves, ShardId(query.shard_id)
+        self._open[slave := slaves.holder(shard_id)] += 1
         try:
-            return await answer
+            return await slaves.request_replica(shard_id, query, kind)
         finally:
-            self._balancer.open[slave] -= 1
+            self._open[slave] -= 1
 
     async def _environment(self, epoch: Epoch, *, is_next: bool) -> BlockEnvironment:
         """Return the block values for a call on the state after `epoch`: that block's, or with `is_next` its child's.
+
         A call on the pending block always runs in that block.
         """
-        block = await self._root_block(epoch)
-        if is_next and block.number <= self._router.root.head().number:
+        router, head = self._router, self._router.root.head()
+        block = head if epoch == head.number else await self._root_block(epoch)
+        is_next = is_next and block.number <= head.number
+        if is_next and (block is not head or router.genesis.development):
             return await self._child_environment(block)
-        if self._last is None or self._last[0] is not block:
-            self._last = block, environment_of(block)
-        return self._last[1]
+        key = block.hash, clock_s(router) if is_next else None
+        if (environment := self._environments.get(key)) is None:
+            environment = (
+                await self._child_environment(block) if is_next else environment_of(block)
+            )
+            self._environments.put(key, environment)
+        return environment
 
     async def _child_environment(self, block: RootBlock) -> BlockEnvironment:
         """Return the block values of the child of `block`: the real child's if it exists, and otherwise a

@@ -1,0 +1,156 @@
+"""Request coalescing: the small reads of all connections go to each shard in one message (`queries.multi_get`).
+
+The messages leave at a *tick*, and so do single transactions. A tick comes when the event loop has handled all that
+was ready. But after a tick that has carried several requests, the next one waits a moment. So a lone request never
+waits, and the busier a gateway is, the less each request costs it and the slaves.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable
+from time import monotonic
+from typing import Final
+
+from cluster.gateway.root_tracker import RootTracker
+from cluster.gateway.slaves import Slaves
+from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.limits import LENT_AT_ONCE_MAX
+from quarkparsec.shard.calls.block_rows import Row
+from quarkparsec.types import ShardId
+from quarkparsec.wire.queries import GotValue, MultiGet, MultiGot
+
+PAUSE_S: Final = 0.000_3
+"""After a tick, the next one waits so long for each request beyond the first that it has carried."""
+
+PAUSE_PER_SHARD_S: Final = 0.001
+PAUSE_S_MAX: Final = 0.016
+"""The longest pause: for each shard, because each needs a message, and in all."""
+
+_TIMER_S_MIN: Final = 0.000_5
+"""The event loop rounds timers to milliseconds, so a shorter pause is none."""
+
+
+class _Batch:
+    """The keys of one message, and the requests that wait for its answer."""
+
+    __slots__ = ("error", "is_done", "shard_id", "values", "waiters")
+
+    def __init__(self, shard_id: int) -> None:
+        self.shard_id: Final = ShardId(shard_id)
+        self.values: dict[bytes, GotValue] = {}
+        self.waiters: Final[list[asyncio.Future[None]]] = []
+        self.is_done = False
+        self.error = ""
+
+
+class MultiGets:
+    """The multi-gets of one gateway. A value is None if its shard can't give it at once, or has been split or moved;
+    the caller then sends the query that waits and retries."""
+
+    def __init__(self, root: RootTracker, slaves: Slaves, *, is_in_process: bool) -> None:
+        """If the shards are in this process, there are no messages to save, and every value is None."""
+        self._root: Final = root
+        self._slaves: Final = slaves
+        self._is_in_process: Final = is_in_process
+        self._open: dict[tuple[int, int, int], _Batch] = {}
+        """The batches of the next tick, by shard, number of shards and epoch."""
+        self._sending: Final[set[asyncio.Task[None]]] = set()
+        self._waiting_for_tick: list[asyncio.Future[None]] = []
+        self._carried = 0
+        """The requests that the next tick carries. A tick is scheduled whenever there are any."""
+        self._next_tick_s = 0.0
+
+    async def get(self, shard_id: int, shard_count: int, epoch: int, key: bytes) -> GotValue:
+        """Read `key` from a shard that has applied `epoch`. Raises Unavailable."""
+        if self._is_in_process:
+            return None
+        batch = self._add((shard_id, shard_count, epoch), key)
+        await self._carry(batch.waiters)
+        if batch.error:
+            raise Unavailable(batch.error)
+        return batch.values[key]
+
+    async def get_rows(
+        self, rows: Iterable[Row], shard_count: int, epoch: int
+    ) -> dict[Row, bytes]:
+        """Read `rows` of the state after `epoch`, and return those that have come. Raises Unavailable."""
+        batches = {row: self._add((row[0], shard_count, epoch), row[1]) for row in rows}
+        for index, batch in enumerate(dict.fromkeys(batches.values())):
+            if not batch.is_done:
+                await self._carry(batch.waiters, is_new=not index)
+            if batch.error:
+                raise Unavailable(batch.error)
+        return {
+            row: value
+            for row, batch in batches.items()
+            if type(value := batch.values[row[1]]) is bytes
+        }
+
+    async def until_tick(self) -> None:
+        """Wait for the next tick, unless that would come at once."""
+        if self._next_tick_s - monotonic() >= _TIMER_S_MIN:
+            await self._carry(self._waiting_for_tick)
+
+    def close(self) -> None:
+        """Withdraw the messages in flight."""
+        for task in self._sending:
+            task.cancel()
+
+    def _add(self, route: tuple[int, int, int], key: bytes) -> _Batch:
+        """Add `key` to the open batch of `route`. A full one leaves without waiting for the tick."""
+        batch = self._open.get(route)
+        if batch is None or len(batch.values) >= LENT_AT_ONCE_MAX:
+            if batch is not None:
+                self._start(route, batch)
+            batch = self._open[route] = _Batch(route[0])
+        batch.values[key] = None
+        return batch
+
+    def _carry(
+        self, waiters: list[asyncio.Future[None]], *, is_new: bool = True
+    ) -> asyncio.Future[None]:
+        """Return a new future among `waiters`. If its request `is_new`, let the next tick carry that."""
+        loop = asyncio.get_running_loop()
+        waiters.append(waiter := loop.create_future())
+        if is_new:
+            self._carried += 1
+            if self._carried == 1:
+                if (pause_s := self._next_tick_s - monotonic()) >= _TIMER_S_MIN:
+                    loop.call_later(pause_s, self._tick)
+                else:
+                    loop.call_soon(self._tick)
+        return waiter
+
+    def _tick(self) -> None:
+        batches, waiting, carried = self._open, self._waiting_for_tick, self._carried
+        self._open, self._waiting_for_tick, self._carried = {}, [], 0
+        longest_s = min(self._root.head().shard_count * PAUSE_PER_SHARD_S, PAUSE_S_MAX)
+        self._next_tick_s = monotonic() + min((carried - 1) * PAUSE_S, longest_s)
+        for route, batch in batches.items():
+            self._start(route, batch)
+        _wake(waiting)
+
+    def _start(self, route: tuple[int, int, int], batch: _Batch) -> None:
+        task = asyncio.get_running_loop().create_task(self._send(batch, *route[1:]))
+        self._sending.add(task)
+        task.add_done_callback(self._sending.discard)
+
+    async def _send(self, batch: _Batch, shard_count: int, epoch: int) -> None:
+        shard_id, keys = batch.shard_id, list(batch.values)
+        try:
+            request = MultiGet(shard_id, shard_count, epoch, keys)
+            answer = await self._slaves.request_replica(shard_id, request, MultiGot)
+            batch.values = dict(zip(keys, answer.values, strict=True))
+        except QuarkparsecError as error:
+            if isinstance(error, Unavailable) and not self._slaves.has_older_replica(shard_id):
+                batch.error = str(error)
+        finally:
+            batch.is_done = True
+            _wake(batch.waiters)
+
+
+def _wake(waiters: Iterable[asyncio.Future[None]]) -> None:
+    for waiter in waiters:
+        if not waiter.done():  # its client may have left
+            waiter.set_result(None)

@@ -1,0 +1,148 @@
+"""Runs unsigned calls in a host alone, without a journal, and undoes each.
+
+That serves *ordinary* calls: those that use only words, codes, logs and precompiled contracts, as in a batch of
+transactions. The host's table keeps their words and codes for as long as the state is the same.
+
+A word that the state lacks is guessed: it gets the last true word that the same instruction has read. So a transfer
+from an unknown holder finds enough tokens, and goes on to name the payee's slot, too.
+"""
+
+from __future__ import annotations
+
+from typing import Final, Protocol
+
+from msgspec import msgpack
+
+from quarkparsec.errors import QuarkparsecError
+from quarkparsec.runners.block_context import BlockContext
+from quarkparsec.runners.call_message import CallMessage
+from quarkparsec.runners.evm.native import layout as at
+from quarkparsec.runners.evm.native.host import (
+    CACHEABLE,
+    CACHEABLE_CODE,
+    END,
+    READ_CODE,
+    READ_WORD,
+    UNCACHEABLE_CODE,
+)
+from quarkparsec.runners.evm.native.interpreter import (
+    HostRunner,
+    MachineCode,
+    read_slot,
+    write_frame,
+    write_transaction,
+)
+from quarkparsec.runners.evm.native.layout import BOX, FRAME, WORD, Mailbox
+from quarkparsec.runners.evm.native.requests import write_code
+from quarkparsec.runners.evm.world import World
+from quarkparsec.runners.outcome import BatchResult
+from quarkparsec.types import Recipient, Slot
+
+GUESSES_MAX: Final = 2**14
+"""Instructions whose last words are remembered: 2 MB. A large contract reads storage in a few hundred places."""
+
+_decode_result: Final = msgpack.Decoder(BatchResult).decode
+_BLOCK: Final = slice(BOX.has_clz, Mailbox.SIZE)
+_RESULT, _TIMESTAMP, _BASE_FEE = (
+    slice(start, start + WORD) for start in (BOX.result, BOX.timestamp, BOX.base_fee)
+)
+_FRAME, _ANSWER, _CODE, _PC = (
+    offset // 8 for offset in (BOX.frame, BOX.answer, FRAME.code, FRAME.pc)
+)
+
+
+class NotOrdinary(QuarkparsecError):
+    """The call needs a journal."""
+
+
+class TrialState(Protocol):
+    """The codes and words of one state. Each comes with whether it is true, or only a guess."""
+
+    def code(self, recipient: Recipient) -> tuple[bytes, bool]:
+        """Return the EVM code of `recipient`; b"" if it has none. Raises NotOrdinary for any other account."""
+
+    def word(self, recipient: Recipient, slot: Slot) -> tuple[int | None, bool]:
+        """Return the word in `slot` of `recipient`; None if the state has no guess either."""
+
+
+class TrialRunner(HostRunner):
+    """A host for unsigned calls. Only one thread may use it."""
+
+    def __init__(self, machine: MachineCode, secret: bytes, memory_bytes_max: int) -> None:
+        super().__init__(machine, secret, memory_bytes_max)
+        self._all_numbers: Final = self._arena.cast("q")
+        self._guesses: Final[dict[int, int]] = {}
+        """By the memory address of an instruction, the last true word that it has read."""
+
+    def describe(self, block: BlockContext) -> bytes:
+        """Return `block` in the form that `begin` takes. That is worth keeping for all calls in the block."""
+        self._describe(block, is_watched=False)
+        return bytes(self._arena[_BLOCK])
+
+    def begin(self, state: TrialState, described: bytes, world: World) -> None:
+        """Prepare for runs on `state` in the `described` block. `world` has the precompiled contracts and the time
+        limit."""
+        if len(self._guesses) > GUESSES_MAX:
+            self._guesses.clear()
+        self._arena[_BLOCK], self._state, self._world = described, state, world
+
+    def run(
+        self, call: CallMessage, code: bytes, gas: int, price: int, block: BlockContext
+    ) -> BatchResult:
+        """Run `code` for `call` with `gas`, and undo that. Only the time and the base fee of `block` may differ from
+        the described one. Raises NotOrdinary, and the errors of the state and the world."""
+        host, arena, data = self._host, self._arena, call.data
+        if self._flusher.version is not self._state:
+            host.forget(True)
+            self._analyses.release()
+            self._flusher.version = self._state
+        base = at.FRAMES + len(data) + -len(data) % WORD
+        address, marks, _, _ = self._analyses.of_contract(code)
+        arena[at.FRAMES : at.FRAMES + len(data)] = data
+        arena[_TIMESTAMP] = block.timestamp.to_bytes(WORD)
+        arena[_BASE_FEE] = block.base_fee.to_bytes(WORD)
+        write_transaction(arena, BOX.origin, call.sender, price.to_bytes(WORD), call.to)
+        write_frame(
+            *(arena, base, gas, address, marks, len(code), False, 0, at.FRAMES, len(data), 0),
+            *(False, call.to, call.sender, call.value.to_bytes(WORD)),
+        )
+        try:
+            request = host.begin_trial(base)
+            if request != END:
+                self._answer_all(request)
+        except BaseException:
+            host.give_up()
+            raise
+        finally:
+            self.release(0)
+        if not (size := host.results.size):
+            raise NotOrdinary
+        return _decode_result(host.results.data[:size])
+
+    @property
+    def failed_frames(self) -> int:
+        """The inner frames that have failed in the last run."""
+        return self._host.events.failed_frames
+
+    def _answer_all(self, request: int) -> None:
+        """Answer the host's requests, starting with `request`, until the call has ended."""
+        arena, numbers, state = self._arena, self._all_numbers, self._state
+        resume, guesses = self._host.resume_trial, self._guesses
+        while request != END:
+            if request == READ_WORD:
+                word, is_true = state.word(*read_slot(arena))
+                frame = numbers[_FRAME] >> 3
+                instruction = numbers[frame + _CODE] + numbers[frame + _PC]
+                if word is None:
+                    word = guesses.get(instruction, 0)
+                elif is_true:
+                    guesses[instruction] = word
+                arena[_RESULT], numbers[_ANSWER] = word.to_bytes(WORD), is_true and CACHEABLE
+            elif request == READ_CODE:
+                code, is_true = state.code(read_slot(arena)[0])
+                address, marks, _, _ = self._analyses.of_contract(code)
+                write_code(arena, BOX.code, address, marks, len(code))
+                numbers[_ANSWER] = CACHEABLE_CODE if is_true else UNCACHEABLE_CODE
+            else:
+                self._requests.answers[request](self._world)
+            request = resume()

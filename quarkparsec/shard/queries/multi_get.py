@@ -1,0 +1,59 @@
+"""A multi-get: all the small reads that a gateway has for one shard at one moment, in one message.
+
+The first byte of a key says what is wanted:
+
+| key | value |
+|---|---|
+| ACCOUNT ‖ recipient | the shard's encoded entry after the epoch; b"" if it has none |
+| STORAGE ‖ recipient ‖ slot | the word after the epoch, without leading zeros |
+| CODE ‖ hash | the code |
+| NONCE ‖ recipient | the user's next nonce, counting the txpool |
+| TRANSACTION ‖ hash | a `TransactionResponse` about this shard |
+| POINTER ‖ hash | the slave's `Pointer` to the transaction |
+
+No key waits for anything but the epoch, or it would hold up the others. Its value is None instead, and the gateway
+then sends the query that waits.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from quarkparsec.errors import Rejected
+from quarkparsec.limits import LENT_AT_ONCE_MAX, LENT_CODE_BYTES_MAX
+from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE
+from quarkparsec.state.view import StateView
+from quarkparsec.wire.queries import GotValue, MultiGot, TransactionResponse
+
+NONCE, TRANSACTION, POINTER = b"N", b"T", b"P"
+
+_ACCOUNT, _STORAGE, _CODE = ACCOUNT[0], STORAGE[0], CODE[0]
+
+
+def multi_get(
+    view: StateView, keys: Sequence[Any], read_other: Callable[[bytes], GotValue]
+) -> MultiGot:
+    """Read the rows among `keys` from `view`, and the other keys with `read_other`. Raises Rejected.
+
+    Once codes and transactions fill the answer, the further keys get None.
+    """
+    if len(keys) > LENT_AT_ONCE_MAX:
+        raise Rejected(f"a multi-get has at most {LENT_AT_ONCE_MAX} keys")
+    values: list[GotValue] = []
+    size_bytes = 0
+    for key in keys:
+        value: GotValue
+        if (kind := key[0]) == _STORAGE:
+            value = view.stored(key) or b""
+        elif kind == _ACCOUNT:
+            value = view.encoded_account(key[1:])
+        elif size_bytes >= LENT_CODE_BYTES_MAX:
+            value = None
+        elif kind == _CODE:
+            value = view.stored_code(key[1:])
+            size_bytes += len(value or b"")
+        elif type(value := read_other(key)) is TransactionResponse and value.found:
+            size_bytes += len(value.found.entry) + len(value.found.receipt)
+        values.append(value)
+    return MultiGot(values)
