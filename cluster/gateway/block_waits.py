@@ -102,7 +102,7 @@ class BlockWaits:
         A follower has no txpools, so it asks its source now and then whether the transaction still waits there.
         """
         asked_ms, root = now_ms(), self._router.root
-        if root.head().number < self._admission.first_epoch(transaction_hash):
+        while root.head().number < self._admission.first_epoch(transaction_hash):
             root.hurry()
             await self._router.head_changed.wait()
         while True:

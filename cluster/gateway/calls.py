@@ -8,7 +8,7 @@ same in both places.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any, Final, TypeVar, cast
@@ -20,7 +20,7 @@ from cluster.gateway.pending import clock_s, earliest_timestamp, next_plan, pend
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules, encode_rules
-from quarkparsec.errors import Rejected, Unavailable, answer_of
+from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.call_errors import (
     CallFailed,
     ContractElsewhere,
@@ -82,7 +82,10 @@ class Calls:
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
         """Run a call and return its output. Raises the same errors as `Node.call`."""
         environment = await self._environment(epoch, is_next=is_next)
-        return (await self._run(ReadOnlyCall, request, environment)).output
+        answer, key = await self._ask(ReadOnlyCall, CallResponse, request, environment)
+        if answer.error:
+            raise self._error_of(answer, key)
+        return answer.output
 
     async def call_together(
         self, client: str, requests: Sequence[CallMessage], epoch: Epoch
@@ -107,7 +110,10 @@ class Calls:
     async def estimate_gas(self, request: CallMessage, epoch: Epoch) -> Gas:
         """Return the lowest gas limit with which `request` succeeds. Raises the same errors as `Node.call`."""
         environment = await self._environment(epoch, is_next=True)
-        return Gas((await self._run(EstimateGas, request, environment)).gas_used)
+        answer, key = await self._ask(EstimateGas, CallResponse, request, environment)
+        if answer.error:
+            raise self._error_of(answer, key)
+        return Gas(answer.gas_used)
 
     async def list_accesses(self, request: CallMessage, epoch: Epoch) -> Accesses:
         """Return the access list of `request`. Raises the same errors as `Node.list_accesses`."""
@@ -146,9 +152,12 @@ class Calls:
                 wanted.traces_transfers,
                 tuple([change.encode() for change in still_upcoming(parent)]),
             )
-            answer = await self._run_locally(wanted.client, ReadOnlyCall, query, environment)
-            if answer is not None:
-                return answer_of("the gateway", answer, Simulated)
+            if self._local is not None:
+                (answer,) = await self._local.run(
+                    wanted.client, ReadOnlyCall, [query], environment
+                )
+                if answer is not None:
+                    return cast("Simulated", self._counted(answer))
             self.counts["sandbox"] += 1
             return await self._router.slaves.request_replica(shard_id, query, Simulated)
 
@@ -156,17 +165,6 @@ class Calls:
         if simulated.broken_rule is not None:
             raise SimulationRefused(simulated.broken_rule.code, simulated.broken_rule.reason)
         return simulated.blocks
-
-    async def _run(
-        self,
-        kind: type[ReadOnlyCall | EstimateGas],
-        request: CallMessage,
-        environment: BlockEnvironment,
-    ) -> CallResponse:
-        answer, key = await self._ask(kind, CallResponse, request, environment)
-        if answer.error:
-            raise self._error_of(answer, key)
-        return answer
 
     def _error_of(self, answer: CallResponse, key: ShardKey) -> Rejected:
         limits = self._router.limits
@@ -180,7 +178,7 @@ class Calls:
 
     async def _ask(
         self,
-        kind: Callable[..., OneCall],
+        kind: Any,
         answer_kind: type[Response],
         request: CallMessage,
         environment: BlockEnvironment,
@@ -193,9 +191,9 @@ class Calls:
         if self._local is not None and answer_kind is not Traces:
             if self._needs_key(request):
                 (request,) = await self._with_keys([request])
-            answer = await self._run_locally(request.client, kind, request, environment)
+            (answer,) = await self._local.run(request.client, kind, [request], environment)
             if answer is not None:
-                return cast("Response", answer), request.frame_key
+                return self._counted(answer), request.frame_key
         self.counts["sandbox"] += 1
 
         async def attempt() -> tuple[Response, ShardKey]:
@@ -208,15 +206,8 @@ class Calls:
 
         return await self._router.settled(attempt)
 
-    async def _run_locally(
-        self, client: str, kind: Any, call: CallMessage | Simulate, environment: BlockEnvironment
-    ) -> Message | None:
-        """Return the answer to `call`, or None if it needs a sandbox. Raises the call's errors."""
-        if self._local is None:
-            return None
-        (answer,) = await self._local.run(client, kind, (call,), environment)
-        if answer is None:
-            return None
+    def _counted(self, answer: Message) -> Any:
+        """Count a call that has run in this gateway, and return its `answer`. Raises the call's error."""
         self.counts["gateway"] += 1
         return raise_failure(answer)
 

@@ -255,7 +255,11 @@ class ClusterNode:
         )
 
     async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
-        return await self._worker_thread.run(view, is_large=items > LARGE_VIEW_ITEMS)
+        return (
+            view()
+            if items <= LARGE_VIEW_ITEMS
+            else await self._worker_thread.run(view, is_large=True)
+        )
 
     async def shared(
         self,
@@ -295,7 +299,8 @@ class ClusterNode:
     # --- root blocks
 
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
-        return await asyncio.gather(*(self._root_block(epoch) for epoch in epochs))
+        cached: list[Any] = list(map(self._router.root.cached, epochs))
+        return cached if all(cached) else await asyncio.gather(*map(self._root_block, epochs))
 
     async def last_kept_block(self, epoch: Epoch) -> RootBlock:
         return await self._root_block(epoch, or_earlier=True)
@@ -489,6 +494,6 @@ class ClusterNode:
 
     async def _decode_mined(self, found: queries.FoundTransaction) -> MinedTransaction:
         """Decode a committed transaction, in the worker thread if its receipt is large."""
-        return await self._worker_thread.run(
-            lambda: MinedTransaction.of(found), is_large=len(found.receipt) > LARGE_PIECE_BYTES
-        )
+        if len(found.receipt) <= LARGE_PIECE_BYTES:
+            return MinedTransaction.of(found)
+        return await self._worker_thread.run(lambda: MinedTransaction.of(found), is_large=True)

@@ -13,8 +13,11 @@ import asyncio
 import logging
 import os
 from collections.abc import Callable, Sequence
+from functools import partial
 from time import monotonic, thread_time
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
+
+from msgspec import Struct
 
 from cluster.gateway.state_rows import StateRows
 from cluster.runtime.engine import load_machine, start_engine
@@ -22,7 +25,7 @@ from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.gateway.call_scheduling import CallTurns, HeavyCalls
 from quarkparsec.limits import SMALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.shard.calls.block_rows import BlockRows, Row
+from quarkparsec.shard.calls.block_rows import Row
 from quarkparsec.shard.calls.messages import ChainParameters, SandboxResponse, TooHeavy
 from quarkparsec.state.tables import CODE
 from quarkparsec.types import SELECTOR_BYTES, Epoch
@@ -40,6 +43,9 @@ ATTEMPT_S_MAX: Final = 0.003
 _UNMEASURED_S: Final = 0.000_3
 """Reading the CPU time takes a system call, so it is counted only after an attempt has lasted so long."""
 
+_ATTEMPT_S_MIN: Final = 1e-6
+"""Added to each attempt, so that one always shows in its slice, however coarse the clock is."""
+
 SLICE_S: Final = 0.002
 """After attempts have taken so long, the event loop handles other requests first."""
 
@@ -47,30 +53,51 @@ ROUNDS_MAX: Final = 24
 """The attempts at one call. A swap at a cold gateway takes about 12, and later ones 2 or 3."""
 
 ROWS_MAX: Final = 512
-"""The rows that one light call may fetch. Calls that run together may fetch four times as many in one round."""
+"""The rows that one light call may fetch."""
 
 FREE_ROWS: Final = 32
 """The rows that a call's price covers. Each further one costs its client a unit of the budget."""
 
 _ROWS_PER_CODE: Final = 8
-"""What a code counts as, because it may have many kilobytes."""
+"""What a code counts as in addition, because it may have many kilobytes. An attempt ends at a missing one."""
 
 LOAD_DELAY_S: Final = 3
 """How long after its start a gateway loads the EVM, unless a call comes first. The start needs the cores."""
 
 
-class _Job:
+Outcomes = list[SandboxResponse | None]
+
+
+class _Group(Struct):
+    """Calls of one client that wait together."""
+
+    client: str
+    kind: Kind
+    light: LightCalls
+    setting: Setting
+    is_batch: bool
+    outcomes: Outcomes
+    open: int
+    """How many have no outcome yet."""
+    done: asyncio.Future[Outcomes]
+
+
+class _Job(Struct):
     """A call, and what its attempts have taken so far."""
 
-    __slots__ = ("call", "function", "outcome", "rows", "used_s")
+    group: _Group
+    index: int
+    call: CallMessage | Simulate
+    rounds: int = 0
+    rows: int = 0
+    used_s: float = 0.0
 
-    def __init__(self, call: CallMessage | Simulate) -> None:
-        self.call: Final = call
-        is_one = isinstance(call, CallMessage)
-        self.function: Final = (call.to or b"") + call.data[:SELECTOR_BYTES] if is_one else b""  # type: ignore[union-attr]
-        self.outcome: SandboxResponse | list[Row] | None = None
-        """The result of the last attempt; None if the call is heavy."""
-        self.rows, self.used_s = 0, 0.0
+    @property
+    def function(self) -> bytes:
+        call = self.call
+        return (
+            (call.to or b"") + call.data[:SELECTOR_BYTES] if isinstance(call, CallMessage) else b""
+        )
 
 
 class LocalCalls:
@@ -86,7 +113,7 @@ class LocalCalls:
         self._loading: asyncio.Future[None] | None = None
         self._load_timer: Final = self._loop.call_later(LOAD_DELAY_S, self.load)
         self._heavy: Final = HeavyCalls()
-        self._turns: Final[CallTurns[tuple[asyncio.Future[None], Any]]] = CallTurns()
+        self._turns: Final[CallTurns[_Job]] = CallTurns()
         self._slice_used_s = 0.0
         self._began_s = self._cpu_end_s = 0.0
         """When the current attempt began, and the CPU time at which it must end; 0 until that is measured."""
@@ -99,7 +126,7 @@ class LocalCalls:
     def close(self) -> None:
         self._load_timer.cancel()
 
-    async def run(
+    def run(
         self,
         client: str,
         kind: Kind,
@@ -107,83 +134,83 @@ class LocalCalls:
         environment: BlockEnvironment,
         *,
         is_batch: bool = False,
-    ) -> list[SandboxResponse | None]:
-        """Run the `calls` of `client` together, as queries of this `kind`. Return the response or the failure of
-        each; None if it needs a sandbox, or if it `is_batch` and must run alone."""
+    ) -> asyncio.Future[Outcomes]:
+        """Run the `calls` of `client`, as queries of this `kind`. The future has the response or the failure of each;
+        None if it needs a sandbox, or if it `is_batch` and must run alone. Cancelling the future ends the calls."""
         light, rows = self._light, self._state.after(Epoch(environment.epoch))
+        done: asyncio.Future[Outcomes] = self._loop.create_future()
         if light is None or rows is None:
             _ = self.load()
-            return [None] * len(calls)
-        setting, jobs = light.setting(rows, environment), list(map(_Job, calls))
-        now_ms, is_heavy = monotonic() * 1000, self._heavy.is_expected
-        pending = [job for job in jobs if not is_heavy(client, job.function, now_ms)]
-        for _ in range(ROUNDS_MAX):
-            for job in pending:
-                if self._turns or self._slice_used_s >= SLICE_S:
-                    turn = self._loop.create_future()
-                    self._turns.add(client, (turn, (light, setting, kind, job)))
-                    await turn
-                else:
-                    self._attempt(light, setting, kind, job)
-                if job.outcome is None:
-                    self._note_heavy(client, job)
-                elif is_batch and _is_long(job.outcome):
-                    job.outcome = None
-            pending = [job for job in pending if type(job.outcome) is list]
-            if not pending or not (pending := await self._fetch(client, rows, pending)):
-                break
-        for job in pending:
-            self._note_heavy(client, job)
-        return [None if isinstance(job.outcome, list) else job.outcome for job in jobs]
+            done.set_result([None] * len(calls))
+            return done
+        setting, count = light.setting(rows, environment), len(calls)
+        group = _Group(client, kind, light, setting, is_batch, [None] * count, count, done)
+        is_suspect = self._heavy.knows(client)
+        for index, call in enumerate(calls):
+            job = _Job(group, index, call)
+            if is_suspect and self._heavy.is_expected(client, job.function, monotonic() * 1000):
+                _end(job, None)
+            else:
+                self._schedule(job)
+        return done
 
-    async def _fetch(self, client: str, rows: BlockRows, jobs: list[_Job]) -> list[_Job]:
-        """Fetch the rows that `jobs` lack, and let `client` pay for them. Return the jobs that can go on."""
-        wanted, served, units = dict[Row, None](), [], 0
-        for job in jobs:
-            missing: Any = job.outcome
-            paid = max(job.rows, FREE_ROWS)
-            job.rows += sum([_ROWS_PER_CODE if key[:1] == CODE else 1 for _, key in missing])
-            if job.rows > ROWS_MAX:
-                self._note_heavy(client, job)
-            elif len(wanted) + len(missing) <= 4 * ROWS_MAX:
-                wanted.update(dict.fromkeys(missing))
-                served.append(job)
-                units += max(job.rows - paid, 0)
-        try:
-            is_paid = not units or self.charge(client, units)
-            return served if is_paid and await self._state.fetch(rows, wanted) else []
-        except QuarkparsecError:
-            return []
-
-    def _attempt(self, light: LightCalls, setting: Setting, kind: Kind, job: _Job) -> float:
-        """Run `job` once within the current slice, and return how long that has taken."""
-        if not self._slice_used_s:
-            self._loop.call_soon(self._begin_slice)
-        self._began_s, self._cpu_end_s = monotonic(), 0.0
-        try:
-            job.outcome = light.attempt(setting, kind, job.call)
-        except TooHeavy:
-            job.outcome = None
-        finally:
-            used_s = max(monotonic() - self._began_s, 1e-6)
-            self._slice_used_s += used_s
-        # On a busy machine, the process may have waited for a core meanwhile.
-        job.used_s += min(used_s, 2 * ATTEMPT_S_MAX)
-        return used_s
+    def _schedule(self, job: _Job, has_rows: bool = True, _error: str = "") -> None:
+        """Attempt `job` now or in its turn, or leave it to a sandbox unless it `has_rows`."""
+        if not has_rows:
+            _end(job, None)
+        elif self._slice_used_s >= SLICE_S:
+            self._turns.add(job.group.client, job)
+        else:
+            self._attempt(job)
 
     def _begin_slice(self) -> None:
         """Begin the slice of this iteration of the event loop, with the attempts that wait."""
         self._slice_used_s = 0.0
-        while self._turns and self._slice_used_s < SLICE_S:
-            client, (turn, attempt) = self._turns.pop()
-            if turn.done():  # its client has left
-                continue
-            try:
-                self._turns.charge(client, 1000 * self._attempt(*attempt))
-            except Exception as error:  # noqa: BLE001 its request reports the bug
-                turn.set_exception(error)
-            else:
-                turn.set_result(None)
+        while self._turns and (before_s := self._slice_used_s) < SLICE_S:
+            client, job = self._turns.pop()
+            self._attempt(job)
+            self._turns.charge(client, 1000 * (self._slice_used_s - before_s))
+
+    def _attempt(self, job: _Job) -> None:
+        """Run `job` once. Then end it, or fetch the rows that it lacks."""
+        group, outcome = job.group, None
+        if group.done.done():  # its client has left
+            return
+        if not self._slice_used_s:
+            self._loop.call_soon(self._begin_slice)
+        self._began_s, self._cpu_end_s = monotonic(), 0.0
+        try:
+            outcome = group.light.attempt(group.setting, group.kind, job.call)
+        except TooHeavy:
+            pass
+        except Exception as error:  # noqa: BLE001 its request reports the bug
+            group.done.set_exception(error)
+        used_s = monotonic() - self._began_s + _ATTEMPT_S_MIN
+        self._slice_used_s += used_s
+        # On a busy machine, the process may have waited for a core meanwhile.
+        job.used_s += used_s if used_s < 2 * ATTEMPT_S_MAX else 2 * ATTEMPT_S_MAX
+        if isinstance(outcome, list):
+            self._fetch(job, outcome)
+        elif outcome is None:
+            self._end_heavy(job)
+        else:
+            _end(job, None if group.is_batch and _is_long(outcome) else outcome)
+
+    def _fetch(self, job: _Job, missing: list[Row]) -> None:
+        """Fetch the `missing` rows of `job`, if they are few enough and its client can pay for them."""
+        paid = max(job.rows, FREE_ROWS)
+        job.rounds += 1
+        job.rows += len(missing) + _ROWS_PER_CODE * (missing[-1][1][:1] == CODE)
+        if job.rows > ROWS_MAX or job.rounds >= ROUNDS_MAX:
+            self._end_heavy(job)
+        elif job.rows > paid and not self.charge(job.group.client, job.rows - paid):
+            _end(job, None)
+        else:
+            self._state.fetch(job.group.setting.state.rows, missing, partial(self._schedule, job))
+
+    def _end_heavy(self, job: _Job) -> None:
+        self._heavy.note(job.group.client, job.function, job.used_s * 1000, monotonic() * 1000)
+        _end(job, None)
 
     def _check_time(self) -> bool:
         """Raise TooHeavy if the current attempt has taken too long, and otherwise return False."""
@@ -193,9 +220,6 @@ class LocalCalls:
             if cpu_s > self._cpu_end_s:
                 raise TooHeavy
         return False
-
-    def _note_heavy(self, client: str, job: _Job) -> None:
-        self._heavy.note(client, job.function, job.used_s * 1000, monotonic() * 1000)
 
     def _load(self) -> None:
         try:
@@ -212,6 +236,14 @@ class LocalCalls:
         log.warning("all calls run in the slaves' sandboxes, which is slower: %s", reason)
 
 
-def _is_long(outcome: SandboxResponse | list[Row]) -> bool:
+def _end(job: _Job, outcome: SandboxResponse | None) -> None:
+    group = job.group
+    group.outcomes[job.index] = outcome
+    group.open -= 1
+    if not group.open and not group.done.done():
+        group.done.set_result(group.outcomes)
+
+
+def _is_long(outcome: SandboxResponse) -> bool:
     """Return whether `outcome` has an output that must reserve memory by itself."""
     return type(outcome) is CallResponse and len(outcome.output) > SMALL_OUTPUT_BYTES_MAX

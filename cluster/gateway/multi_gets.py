@@ -8,7 +8,9 @@ waits, and the busier a gateway is, the less each request costs it and the slave
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections import deque
+from collections.abc import Callable, Iterable, MutableSequence
+from functools import partial
 from time import monotonic
 from typing import Final
 
@@ -34,14 +36,42 @@ _TIMER_S_MIN: Final = 0.000_5
 class _Batch:
     """The keys of one message, and the requests that wait for its answer."""
 
-    __slots__ = ("error", "is_done", "shard_id", "values", "waiters")
+    __slots__ = ("callbacks", "error", "shard_id", "values")
 
     def __init__(self, shard_id: int) -> None:
         self.shard_id: Final = ShardId(shard_id)
         self.values: dict[bytes, GotValue] = {}
-        self.waiters: Final[list[asyncio.Future[None]]] = []
-        self.is_done = False
+        self.callbacks: Final = deque[Callable[[], None]]()
         self.error = ""
+
+
+RowsCallback = Callable[[dict[Row, bytes], str], None]
+"""Gets the rows that have come, and the error of a shard that is unavailable, or ""."""
+
+
+class _RowsRequest:
+    """A request for rows, which waits for their batches."""
+
+    __slots__ = ("_open", "_places", "_then")
+
+    def __init__(self, places: list[tuple[Row, _Batch]], then: RowsCallback) -> None:
+        self._places, self._then = places, then
+        batches = {batch for _, batch in places}
+        self._open = len(batches)
+        for batch in batches:
+            batch.callbacks.append(self._on_batch)
+
+    def _on_batch(self) -> None:
+        self._open -= 1
+        if self._open:
+            return
+        fetched, error = {}, ""
+        for row, batch in self._places:
+            if type(value := batch.values[row[1]]) is bytes:
+                fetched[row] = value
+            else:
+                error = error or batch.error
+        self._then(fetched, error)
 
 
 class MultiGets:
@@ -56,7 +86,7 @@ class MultiGets:
         self._open: dict[tuple[int, int, int], _Batch] = {}
         """The batches of the next tick, by shard, number of shards and epoch."""
         self._sending: Final[set[asyncio.Task[None]]] = set()
-        self._waiting_for_tick: list[asyncio.Future[None]] = []
+        self._at_tick: list[Callable[[], None]] = []
         self._carried = 0
         """The requests that the next tick carries. A tick is scheduled whenever there are any."""
         self._next_tick_s = 0.0
@@ -66,31 +96,24 @@ class MultiGets:
         if self._is_in_process:
             return None
         batch = self._add((shard_id, shard_count, epoch), key)
-        await self._carry(batch.waiters)
+        await self._carry(batch.callbacks)
         if batch.error:
             raise Unavailable(batch.error)
         return batch.values[key]
 
-    async def get_rows(
-        self, rows: Iterable[Row], shard_count: int, epoch: int
-    ) -> dict[Row, bytes]:
-        """Read `rows` of the state after `epoch`, and return those that have come. Raises Unavailable."""
-        batches = {row: self._add((row[0], shard_count, epoch), row[1]) for row in rows}
-        for index, batch in enumerate(dict.fromkeys(batches.values())):
-            if not batch.is_done:
-                await self._carry(batch.waiters, is_new=not index)
-            if batch.error:
-                raise Unavailable(batch.error)
-        return {
-            row: value
-            for row, batch in batches.items()
-            if type(value := batch.values[row[1]]) is bytes
-        }
+    def get_rows(
+        self, rows: Iterable[Row], shard_count: int, epoch: int, then: RowsCallback
+    ) -> None:
+        """Read `rows` of the state after `epoch`, at least one, and call `then`."""
+        _RowsRequest(
+            [(row, self._add((row[0], shard_count, epoch), row[1])) for row in rows], then
+        )
+        self._count_request()
 
     async def until_tick(self) -> None:
         """Wait for the next tick, unless that would come at once."""
         if self._next_tick_s - monotonic() >= _TIMER_S_MIN:
-            await self._carry(self._waiting_for_tick)
+            await self._carry(self._at_tick)
 
     def close(self) -> None:
         """Withdraw the messages in flight."""
@@ -107,29 +130,30 @@ class MultiGets:
         batch.values[key] = None
         return batch
 
-    def _carry(
-        self, waiters: list[asyncio.Future[None]], *, is_new: bool = True
-    ) -> asyncio.Future[None]:
-        """Return a new future among `waiters`. If its request `is_new`, let the next tick carry that."""
-        loop = asyncio.get_running_loop()
-        waiters.append(waiter := loop.create_future())
-        if is_new:
-            self._carried += 1
-            if self._carried == 1:
-                if (pause_s := self._next_tick_s - monotonic()) >= _TIMER_S_MIN:
-                    loop.call_later(pause_s, self._tick)
-                else:
-                    loop.call_soon(self._tick)
+    def _carry(self, callbacks: MutableSequence[Callable[[], None]]) -> asyncio.Future[None]:
+        """Let the next tick carry a request, and return a future that is done when `callbacks` are called."""
+        waiter = asyncio.get_running_loop().create_future()
+        callbacks.append(partial(_wake, waiter))
+        self._count_request()
         return waiter
 
+    def _count_request(self) -> None:
+        self._carried += 1
+        if self._carried == 1:
+            if (pause_s := self._next_tick_s - monotonic()) >= _TIMER_S_MIN:
+                asyncio.get_running_loop().call_later(pause_s, self._tick)
+            else:
+                asyncio.get_running_loop().call_soon(self._tick)
+
     def _tick(self) -> None:
-        batches, waiting, carried = self._open, self._waiting_for_tick, self._carried
-        self._open, self._waiting_for_tick, self._carried = {}, [], 0
+        batches, callbacks, carried = self._open, self._at_tick, self._carried
+        self._open, self._at_tick, self._carried = {}, [], 0
         longest_s = min(self._root.head().shard_count * PAUSE_PER_SHARD_S, PAUSE_S_MAX)
         self._next_tick_s = monotonic() + min((carried - 1) * PAUSE_S, longest_s)
         for route, batch in batches.items():
             self._start(route, batch)
-        _wake(waiting)
+        for callback in callbacks:
+            callback()
 
     def _start(self, route: tuple[int, int, int], batch: _Batch) -> None:
         task = asyncio.get_running_loop().create_task(self._send(batch, *route[1:]))
@@ -146,11 +170,10 @@ class MultiGets:
             if isinstance(error, Unavailable) and not self._slaves.has_older_replica(shard_id):
                 batch.error = str(error)
         finally:
-            batch.is_done = True
-            _wake(batch.waiters)
+            while batch.callbacks:  # they refer to the batch, so none may stay
+                batch.callbacks.popleft()()
 
 
-def _wake(waiters: Iterable[asyncio.Future[None]]) -> None:
-    for waiter in waiters:
-        if not waiter.done():  # its client may have left
-            waiter.set_result(None)
+def _wake(waiter: asyncio.Future[None]) -> None:
+    if not waiter.done():  # its client may have left
+        waiter.set_result(None)

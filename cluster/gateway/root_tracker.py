@@ -228,6 +228,10 @@ class RootTracker:
             return found
         return await self._fetch(ReadRootBlock(number, b"", or_earlier))
 
+    def cached(self, number: Epoch) -> RootBlock | None:
+        """Return root block `number` if it is cached. The master isn't asked."""
+        return self._by_number.get(number)
+
     def has_seen(self, block_hash: Hash32) -> bool:
         """Return whether `block_hash` is that of a cached block up to the head. The master isn't asked."""
         found = self._by_hash.get(block_hash)

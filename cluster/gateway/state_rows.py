@@ -6,11 +6,14 @@ needs the directory. What a multi-get doesn't bring is asked with a query of its
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable, Collection, Sequence
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from typing import Any, Final
 
+from cluster.gateway.multi_gets import RowsCallback
 from cluster.gateway.router import Router
-from quarkparsec.errors import Unavailable
+from quarkparsec.errors import QuarkparsecError, Unavailable
 from quarkparsec.limits import KNOWN_ROWS_MAX
 from quarkparsec.primitives.cache import Cache
 from quarkparsec.shard.calls.block_rows import ROOT_CHAIN, BlockRows, Lasting, Row
@@ -40,6 +43,7 @@ class StateRows:
         """`request` sends a query of its own, and returns its result."""
         self._router: Final = router
         self._request: Final = request
+        self._tasks: Final[set[asyncio.Task[None]]] = set()
         self._lasting: Final = Lasting()
         self._blocks: Final[Cache[tuple[Epoch, int], BlockRows]] = Cache(BLOCKS_MAX)
 
@@ -55,15 +59,23 @@ class StateRows:
             self._blocks.put((epoch, shard_count), rows)
         return rows
 
-    async def fetch(self, rows: BlockRows, wanted: Collection[Row]) -> bool:
-        """Add the `wanted` rows to `rows`, and return whether all have come. Raises Unavailable."""
-        router, in_shards = self._router, [row for row in wanted if row[0] != ROOT_CHAIN]
-        fetched = await router.multi_gets.get_rows(in_shards, rows.place.shard_count, rows.epoch)
-        if len(in_shards) < len(wanted):
-            for row in set(wanted).difference(in_shards):
-                fetched[row] = await router.root.hash_of(decode_epoch(row[1]))
-        rows.store(fetched)
-        return len(fetched) == len(wanted)
+    def fetch(
+        self, rows: BlockRows, wanted: Sequence[Row], then: Callable[[bool, str], None]
+    ) -> None:
+        """Add the `wanted` rows to `rows`. Then call `then` with whether they have come, and with the error of a
+        shard that is unavailable. If some are hashes of blocks, only those are fetched."""
+
+        def store(fetched: dict[Row, bytes], error: str) -> None:
+            rows.store(fetched)
+            then(len(fetched) == len(wanted), error)
+
+        if min(wanted)[0] == ROOT_CHAIN:
+            wanted = [row for row in wanted if row[0] == ROOT_CHAIN]
+            task = asyncio.create_task(self._fetch_hashes(wanted, store))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+        else:
+            self._router.multi_gets.get_rows(wanted, rows.place.shard_count, rows.epoch, store)
 
     async def account(self, recipient: Recipient, epoch: Epoch) -> Account | None:
         """Return the account of `recipient` after `epoch`. Raises Unavailable, PrunedHistory."""
@@ -117,7 +129,7 @@ class StateRows:
         }
         for _ in ("at home", "where that points"):
             if missing := [row for row in places.values() if row not in known]:
-                await self.fetch(rows, missing)
+                await self._fetched(rows, missing)
             elsewhere = {}
             for recipient, row in places.items():
                 if (entry := known.get(row)) and entry.shard_key % count != row[0]:
@@ -127,6 +139,28 @@ class StateRows:
             if not (places := elsewhere):
                 break
         return found
+
+    def _fetched(self, rows: BlockRows, wanted: Sequence[Row]) -> asyncio.Future[None]:
+        """Fetch the `wanted` rows, and return the future of that. It raises Unavailable."""
+        done = asyncio.get_running_loop().create_future()
+
+        def then(_: bool, error: str) -> None:
+            if done.done():  # its client has left
+                return
+            if error:
+                done.set_exception(Unavailable(error))
+            else:
+                done.set_result(None)
+
+        self.fetch(rows, wanted, then)
+        return done
+
+    async def _fetch_hashes(self, wanted: Sequence[Row], then: RowsCallback) -> None:
+        fetched: dict[Row, bytes] = {}
+        with suppress(QuarkparsecError):
+            for row in wanted:
+                fetched[row] = await self._router.root.hash_of(decode_epoch(row[1]))
+        then(fetched, "")
 
     async def _lives_at_home(self, recipient: Recipient) -> bool:
         """Ask the directory whether `recipient` needs its home shard. Raises Unavailable."""

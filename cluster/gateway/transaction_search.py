@@ -45,13 +45,13 @@ class TransactionSearch:
     def __init__(self, router: Router) -> None:
         self._router: Final = router
 
-    async def find(self, transaction_hash: Hash32, epoch: int = 0) -> FoundTransaction | None:
+    def find(self, transaction_hash: Hash32, epoch: int = 0) -> Awaitable[FoundTransaction | None]:
         """Find a transaction in a txpool or a block, once the slaves have applied `epoch`. Return None if it is
         unknown.
 
         Raises Unavailable if a slave that may have it can't be reached.
         """
-        return await self._run_search(WHERE, transaction_hash, epoch)
+        return self._run_search(WHERE, transaction_hash, epoch)
 
     async def find_status(self, transaction_hash: Hash32) -> FoundStatus | None:
         """Find the stage of a transaction, once the slaves have applied this gateway's head. Raises Unavailable."""
@@ -70,13 +70,19 @@ class TransactionSearch:
             keys = await self._read_pointer(transaction_hash)
         search = Search(kind, epoch, keys)
         effect = search.step(Begin(slaves.topology))
-        while isinstance(effect, AskSlaves | Pause):
-            if isinstance(effect, AskSlaves):
-                outcomes = await self._ask(kind, transaction_hash, effect, search.likely_shards)
-                effect = search.step(Answered(outcomes))
-            else:
+        while isinstance(effect, (AskSlaves, Pause)):
+            if isinstance(effect, Pause):
                 await asyncio.sleep(effect.duration_ms / 1000)
                 effect = search.step(Begin(slaves.topology))
+                continue
+            likely = search.likely_shards
+            asks = [
+                self._ask(kind, transaction_hash, slave, effect.epoch, likely)
+                for slave in effect.slaves
+            ]
+            # A single slave needs no task, and most receipts are found that way.
+            outcomes = [await asks[0]] if len(asks) == 1 else await asyncio.gather(*asks)
+            effect = search.step(Answered(outcomes))
         if isinstance(effect, SearchFailed):
             raise effect.error
         return None if isinstance(effect, Nowhere) else effect.found
@@ -105,40 +111,25 @@ class TransactionSearch:
         self,
         kind: SearchKind[Sought],
         transaction_hash: Hash32,
-        ask: AskSlaves,
-        likely: tuple[ShardId, ...],
-    ) -> list[SlaveResponse[Sought] | QuarkparsecError]:
-        """Query the slaves of `ask`, and return each one's answer or error. A single slave needs no task, and most
-        receipts are found that way.
-        """
-        if len(ask.slaves) == 1:
-            return [await self._ask_one(kind, transaction_hash, ask.slaves[0], ask.epoch, likely)]
-        return await asyncio.gather(
-            *(
-                self._ask_one(kind, transaction_hash, slave, ask.epoch, likely)
-                for slave in ask.slaves
-            )
-        )
-
-    async def _ask_one(
-        self,
-        kind: SearchKind[Sought],
-        transaction_hash: Hash32,
         slave: str,
         epoch: int,
         likely: tuple[ShardId, ...],
     ) -> SlaveResponse[Sought] | QuarkparsecError:
         """Return the answer or the error of `slave`. If only one of its shards is in question, a multi-get asks that."""
-        slaves, message = self._router.slaves, kind.request(transaction_hash, epoch)
+        slaves = self._router.slaves
         try:
-            if isinstance(message, FindTransaction):
-                holders = slaves.topology.holders
-                shards = {one for one in likely or range(len(holders)) if holders[one] == slave}
+            if kind is WHERE:
+                groups = slaves.topology.groups
+                shards = {
+                    one for one in likely or range(len(groups)) if groups[one].leader == slave
+                }
                 if len(shards) == 1:
                     key = TRANSACTION + transaction_hash
                     answer: Any = await self._get(ShardId(shards.pop()), epoch, key)
                     if answer is not None:
                         return cast("SlaveResponse[Sought]", answer)
+            message = kind.request(transaction_hash, epoch)
+            if isinstance(message, FindTransaction):
                 message = replace(message, likely=likely)
             return await slaves.request(slave, message, kind.response)
         except QuarkparsecError as error:

@@ -91,11 +91,11 @@ def start_engine() -> Engine:
         return Engine("plain")
     with OptionalLibrary("llvmlite") as library:
         from quarkparsec.runners.evm.native import table
-        from quarkparsec.runners.evm.native.batches import BatchHost
         from quarkparsec.runners.evm.native.interpreter import NativeInterpreter
+        from quarkparsec.runners.evm.native.trial_host import TrialHost
 
         machine = load_machine()
-        load_kernels((BatchHost, Forest, ListHasher, LogEncoder, Postings))
+        load_kernels((TrialHost, Forest, ListHasher, LogEncoder, Postings))
         load_decoder()
         interpreter = NativeInterpreter(machine, os.urandom(table.SEED_BYTES))
         use_interpreter(interpreter.run, interpreter.run_batch)

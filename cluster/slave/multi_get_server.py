@@ -9,10 +9,8 @@ from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.open_shard import OpenShard
 from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.jsonrpc.gateway.pointers import PointerStore
-from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.queries.multi_get import NONCE, POINTER, TRANSACTION, multi_get
 from quarkparsec.shard.transaction_status import find_transaction
-from quarkparsec.state.view import StateView
 from quarkparsec.types import Epoch, Hash32, Recipient, ShardId
 from quarkparsec.wire.queries import GotValue, MultiGet, MultiGot, Pointer, TransactionResponse
 
@@ -62,15 +60,12 @@ class _Leader:
     def __init__(self, registry: ShardRegistry, shard: LeaderShard) -> None:
         self._registry, self._shard = registry, shard
         self._has_whole_pool = registry.pools.machine.is_complete(shard.shard_id)
-        self._blocks: BlockStore | None = None
-        self._latest: StateView | None = None
-        """The state from which the txpool continues. It may be later than the epoch of the multi-get."""
+        self._data = shard.shared_view()
 
     def find(self, wanted: Hash32) -> TransactionResponse | None:
         """Look for a transaction. Return None if it may be in a part of the txpool that is still to come."""
         shard, machine = self._shard, self._shard.machine
-        blocks = self._blocks = self._blocks or shard.blocks()
-        found = find_transaction(shard.shard_id, machine.pool, blocks, wanted)
+        found = find_transaction(shard.shard_id, machine.pool, self._data.blocks(), wanted)
         if found is None and not self._has_whole_pool:
             return None
         head, routed_to = shard.complete_until, machine.caches.dealt.get(wanted)
@@ -83,7 +78,9 @@ class _Leader:
             return None
         if (pending := self._shard.machine.pool.pending_nonce(user)) is not None:
             return pending if self._registry.pools.is_replicated() else None
-        latest = self._latest = self._latest or self._shard.shared_view().view()
+        latest = (
+            self._data.view()
+        )  # the txpool continues from it, whatever epoch the multi-get names
         if (account := latest.account(user)) is None:
             return 0
         return account.nonce if latest.place.owns(account.shard_key) else None

@@ -61,7 +61,7 @@ class OpenShard(ABC):
         self._shared_view: Shard | None = None
         """The view that queries share, with its snapshot. It is dropped after `_SHARED_S`."""
         self._shared_at = 0, 0
-        """The epoch and the number of shards for which that view was made."""
+        """The number of writes and of shards at which that view was made."""
 
     @property
     @abstractmethod
@@ -88,10 +88,11 @@ class OpenShard(ABC):
 
     def shared_view(self) -> Shard:
         """Return the view of the shard's data that the queries of this moment share."""
-        if self._shared_view is None or self._shared_at != (self.epoch, self.shard_count):
+        moment = self.store.writes, self.shard_count
+        if self._shared_view is None or self._shared_at != moment:
             if self._shared_view is None:
                 asyncio.get_running_loop().call_later(_SHARED_S, self._drop_shared_view)
-            self._shared_at = self.epoch, self.shard_count
+            self._shared_at = moment
             self._shared_view = self.shard(self.shard_count)
         return self._shared_view
 

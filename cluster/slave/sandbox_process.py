@@ -36,7 +36,7 @@ from quarkparsec.errors import QuarkparsecError, Unavailable, answer_of
 from quarkparsec.limits import (
     FRAME_BYTES_MAX,
 )
-from quarkparsec.runners.evm.native.batches import BatchHost
+from quarkparsec.runners.evm.native.trial_host import TrialHost
 from quarkparsec.shard.calls.messages import (
     WAITED_TOO_LONG,
     ChainParameters,
@@ -173,7 +173,7 @@ class ForkServer:
         os.nice(NICENESS)
         if sys.platform == "linux":  # macOS counts memory that is only reserved, and would refuse
             resource.setrlimit(
-                resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX + BatchHost.SIZE,) * 2
+                resource.RLIMIT_DATA, (SANDBOX_MEMORY_BYTES_MAX + TrialHost.SIZE,) * 2
             )
         SandboxProcess(end).work()
         sys.exit()  # not back into the fork server's loop

@@ -78,7 +78,9 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
 
     def encode(self) -> bytes:
         """Return rlp([raw, sender, frame key, abandoned gas])."""
-        return BlockEntries((self,)).encoded[0]
+        strings = rlp.encode_bytes(self.raw) + rlp.encode_bytes(self.sender)
+        numbers = rlp.encode_scalar(self.frame_key) + rlp.encode_scalar(self.abandoned_gas)
+        return rlp.wrap_list(strings + numbers)
 
     @classmethod
     def from_item(cls, item: rlp.Item) -> BodyEntry:

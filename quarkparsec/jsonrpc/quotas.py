@@ -141,7 +141,8 @@ class MemoryBudget(Shares):
 
 
 class ResponseBytes:
-    """The bytes of one answer and its request, as a context. When it ends, their memory is free again."""
+    """The bytes of one answer and its request, as a context. When it ends, their memory is free again, and it can
+    count the next answer."""
 
     def __init__(self, budget: MemoryBudget, network: str, pay: Callable[[int], bool]) -> None:
         self._budget: Final = budget
@@ -157,6 +158,7 @@ class ResponseBytes:
     def __exit__(self, *_: object) -> None:
         if self._held_bytes:
             self._budget.give_back(self._network, self._held_bytes)
+        self._size_bytes, self._held_bytes, self._has_failed = 0, 0, False
 
     def add(self, size_bytes: int) -> bool:
         """Reserve and pay for `size_bytes` more. After the first failure, the answer is dropped, and this always

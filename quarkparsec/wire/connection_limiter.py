@@ -14,6 +14,7 @@ the others of that network have requests in progress.
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterator
+from functools import lru_cache
 from ipaddress import IPv6Address, IPv6Network, ip_address
 from typing import Final, Generic, NamedTuple, TypeVar
 
@@ -114,6 +115,7 @@ class _NetworkConnections(NamedTuple, Generic[Connection]):
         return _Candidate(is_working, since_ms, connection)
 
 
+@lru_cache(maxsize=4_096)  # parsing takes as long as a cheap request
 def network_of(address: str) -> str:
     """Return the network of an address: the address itself, or for IPv6 its 64-bit prefix."""
     try:

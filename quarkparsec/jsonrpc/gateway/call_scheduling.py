@@ -71,6 +71,10 @@ class HeavyCalls:
         self._wasters: Final[Cache[str, tuple[DutyCycle, float]]] = Cache(REMEMBERED_MAX)
         """By client: its wasted time, and until when that is beyond its share."""
 
+    def knows(self, client: str) -> bool:
+        """Return whether `client` has had a heavy call lately."""
+        return self._wasters.get(client) is not None
+
     def is_expected(self, client: str, function: bytes, now_ms: float) -> bool:
         """Return whether a call of `function` by `client` should go straight to a sandbox, and count it if so."""
         if (waster := self._wasters.get(client)) is None:

@@ -78,6 +78,9 @@ class Trial(NamedTuple):
     replaced: dict[object, int]
     """The previous words of the slots that the call has changed."""
     gas_limit: int
+    lowest_gas: int | None = None
+    """The lowest gas limit with which the call does exactly the same, if the run has shown that."""
+    may_read_time: bool = True
 
     @property
     def spent(self) -> int:

@@ -13,6 +13,9 @@ no limit matches that run does a second search find out how much gas the payment
 The search is geth's (eth/gasestimator). The gas that the run with plenty has used before its refunds is a lower
 bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often an upper bound at
 once. Then bisection narrows the bounds to within 1.5 %.
+
+Most calls can't notice their limit. Their first run may show the lowest one that suffices, and then the same search
+needs no further run.
 """
 
 from __future__ import annotations
@@ -148,9 +151,11 @@ class _Estimator:
         is_plain = _is_plain(self._runner, self._wanted) and self._highest >= TRANSACTION_GAS
         if is_plain and self.run(TRANSACTION_GAS):
             return Gas(TRANSACTION_GAS)
-        spent = self._baseline_run().spent
-        gas = _bisect(self.suffices, spent - 1, self._highest, _guess(spent))
-        if self.suffices(gas):
+        plenty = self._baseline_run()
+        suffices = self.suffices if plenty.lowest_gas is None else plenty.lowest_gas.__le__
+        spent = plenty.spent
+        gas = _bisect(suffices, spent - 1, self._highest, _guess(spent))
+        if suffices(gas):
             return gas
         if (affordable := self._highest_beside_payments()) is None:
             return self._estimate_without_payments()
@@ -160,11 +165,18 @@ class _Estimator:
             self.suffices, TRANSACTION_GAS, affordable, _guess(self._baseline_run().spent)
         )
 
+    @property
+    def may_read_time(self) -> bool:
+        """Whether any run so far may have read the block's time."""
+        return any(trial.may_read_time for trial in self._trials.values())
+
     def suffices(self, gas_limit: int, bought: int | None = None) -> bool:
         """Return whether the call succeeds with `gas_limit`, and has the same effects as with plenty of gas, apart
         from values that merely depend on the limit, such as a logged `gasleft()`. `bought` is as in `run`."""
-        plenty, trial = self._baseline_run(), self.run(gas_limit, bought)
-        if trial is None:
+        plenty = self._baseline_run()
+        if plenty.lowest_gas is not None:
+            return gas_limit >= plenty.lowest_gas
+        if (trial := self.run(gas_limit, bought)) is None:
             return False
         if trial.effects == plenty.effects and trial.failed_frames <= plenty.failed_frames:
             return True
@@ -267,15 +279,18 @@ class _Estimator:
 def estimate_gas(
     runner: Trials, wanted: CallMessage, blocks: Sequence[BlockContext], gas_cap: int
 ) -> Gas:
-    """Return a gas limit that suffices in each of `blocks`, the candidates for the next block.
+    """Return a gas limit that suffices in each of `blocks`, the candidates for the next block, which differ in time.
 
     `wanted.gas_limit` is the sender's own limit; below 21,000 it doesn't count. Raises AlwaysFails, and Rejected as
     `call` does. OutOfTime limits all runs together.
     """
-    first, *others = (_Estimator(runner, wanted, context, gas_cap) for context in blocks)
+    first = _Estimator(runner, wanted, blocks[0], gas_cap)
     gas = first.estimate()
+    if len(blocks) == 1 or not first.may_read_time:
+        return gas
     expected = first.run(gas)
-    for other in others:
+    for block in blocks[1:]:
+        other = _Estimator(runner, wanted, block, gas_cap)
         # Usually the call behaves the same in the other block, and one run confirms that.
         run = other.run(gas)
         is_alike = (

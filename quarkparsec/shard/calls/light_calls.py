@@ -24,7 +24,7 @@ from quarkparsec.runners.evm.call import Trial, check_fees, gas_of_data, result_
 from quarkparsec.runners.evm.call_data import CallData
 from quarkparsec.runners.evm.forks import RULES
 from quarkparsec.runners.evm.native.interpreter import MachineCode, NativeInterpreter
-from quarkparsec.runners.evm.native.trials import NotOrdinary, TrialRunner
+from quarkparsec.runners.evm.native.trials import NotOrdinary, TrialResult, TrialRunner
 from quarkparsec.runners.evm.rules import Precompile, Rules
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import BatchResult
@@ -41,7 +41,7 @@ from quarkparsec.shard.calls.execution import (
 )
 from quarkparsec.shard.calls.messages import ChainParameters, SandboxResponse, TooHeavy
 from quarkparsec.state.account import RESERVED_BYTE
-from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot, Wei, shard_of
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot, Wei, home_key, shard_of
 from quarkparsec.wire.envelope import to_failure
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
 from quarkparsec.wire.queries import (
@@ -163,7 +163,7 @@ class _HostTrials:
     def has_code(self) -> bool:
         return bool(self._code)
 
-    def result(self, block: BlockContext, gas_limit: int, bought: int) -> tuple[BatchResult, int]:
+    def result(self, block: BlockContext, gas_limit: int, bought: int) -> tuple[TrialResult, int]:
         """Run the call as `run` does. Return the host's result, and the least gas that the call is charged."""
         call, price = self._call, 0
         if cap := call.max_fee_per_gas:
@@ -172,21 +172,24 @@ class _HostTrials:
         if (cost := bought * cap + call.value) and cost > self.funds():
             raise NotOrdinary  # the journal knows why the money is lacking
         intrinsic, floor = gas_of_data(call, block, gas_limit)
+        gas = gas_limit - intrinsic
         if not self._code:
-            return BatchResult(None, gas_limit - intrinsic, b"", 0, (), (), {}, []), floor
-        return self._runner.run(call, self._code, gas_limit - intrinsic, price, block), floor
+            return TrialResult(BatchResult(None, gas, b"", 0, (), (), {}, []), slack=gas), floor
+        return self._runner.run(call, self._code, gas, price, block), floor
 
     def run(self, block: BlockContext, gas_limit: int, bought: int) -> Trial:
-        found, floor = self.result(block, gas_limit, bought)
+        run, floor = self.result(block, gas_limit, bought)
         _stop_at_guess(self._state.rows)
-        effects: dict[object, object] = dict(enumerate(found.logs))
-        effects["output"], replaced = found.output, dict[object, int]()
-        for key, word in found.changed.items():
-            effects[key] = int.from_bytes(word)
-            parts: Any = key[:RECIPIENT_BYTES], key[RECIPIENT_BYTES:]
-            replaced[key] = self._state.word(*parts)[0] or 0
-        result = result_of(found, gas_limit, floor)
-        return Trial(result, effects, self._runner.failed_frames, replaced, gas_limit)
+        found, effects, replaced = run.result, dict[object, object](), dict[object, int]()
+        if run.slack is None or run.has_read_time:  # otherwise no other run is compared with this
+            effects = {**dict(enumerate(found.logs)), "output": found.output}
+            for key, word in found.changed.items():
+                effects[key] = int.from_bytes(word)
+                parts: Any = key[:RECIPIENT_BYTES], key[RECIPIENT_BYTES:]
+                replaced[key] = self._state.word(*parts)[0] or 0
+        lowest = None if run.slack is None else max(gas_limit - run.slack, floor)
+        result, failed = result_of(found, gas_limit, floor), run.failed_frames
+        return Trial(result, effects, failed, replaced, gas_limit, lowest, bool(run.has_read_time))
 
 
 class LightCalls:
@@ -238,7 +241,8 @@ class LightCalls:
         except MemoryError:
             raise TooHeavy from None
         except QuarkparsecError as error:
-            response = to_failure(error)
+            if not rows.missing:
+                return to_failure(error)
         except Exception:
             if not rows.missing:  # guesses may contradict each other, as no state does
                 raise
@@ -248,7 +252,7 @@ class LightCalls:
         rows, query = setting.state.rows, call
         if isinstance(query, CallMessage):
             if kind is EstimateGas:  # a method asks next whether the sender is a wallet with code
-                ClusterState(rows).account(query.sender)
+                rows.entry(query.sender, home_key(query.sender))
             if kind is not ListAccesses and self._is_ordinary(setting, query):
                 try:
                     return self._run_in_host(setting, kind, query)
@@ -276,13 +280,16 @@ class LightCalls:
         )
 
     def _run_in_host(self, setting: Setting, kind: Kind, call: CallMessage) -> CallResponse:
-        call = call.with_fee_cap(setting.block.base_fee)
+        if call.max_priority_fee_per_gas:
+            call = call.with_fee_cap(setting.block.base_fee)
         trials = _HostTrials(self._runner, setting, call)
         blocks = setting.priced if call.max_fee_per_gas else setting.free
         if kind is EstimateGas:
             return answer_estimate(self._chain, trials, call, blocks, setting.gas_cap)
-        found, floor = trials.result(blocks[0], call.gas_limit, call.gas_limit)
-        return to_answer(None, result_of(found, call.gas_limit, floor))
+        run, floor = trials.result(blocks[0], call.gas_limit, call.gas_limit)
+        if run.result.error is None:
+            return CallResponse(run.result.output, 0, "")  # only an error's message needs the gas
+        return to_answer(None, result_of(run.result, call.gas_limit, floor))
 
     def _run_on_journal(
         self, setting: Setting, query: ReadOnlyCall | EstimateGas | ListAccesses | Simulate

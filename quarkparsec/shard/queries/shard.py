@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from functools import cached_property
 from typing import Final
 
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Elsewhere
-from quarkparsec.primitives.store import Source
+from quarkparsec.primitives.cache import Cache
+from quarkparsec.primitives.store import Reader, Source
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.index.progress import IndexProgress, read_progress
 from quarkparsec.shard.queries.state_pages import state_page
@@ -18,9 +20,20 @@ from quarkparsec.state.stored import StateHead, read_oldest
 from quarkparsec.state.view import StateView
 from quarkparsec.types import Epoch, Hash32, Nonce, Recipient, ShardId, Slot
 
+_VIEWS_MAX: Final = 8
+
+
+class _FrozenBlocks(BlockStore):
+    """The blocks in a snapshot."""
+
+    @cached_property
+    def first_kept(self) -> Epoch:
+        return super().first_kept
+
 
 class Shard:
-    """Read access to one shard for queries that assume `shard_count` shards."""
+    """Read access to one shard for queries that assume `shard_count` shards. It shows the database as it was at the
+    first read."""
 
     def __init__(
         self,
@@ -36,26 +49,32 @@ class Shard:
         self._pool: Final = pool
         self._store: Final = store
         self._shard_count: Final = shard_count
-        self._last: tuple[Epoch, StateView] | None = None
-        """The last view that was requested for an explicit epoch, cached with that epoch."""
+        self._views: Final[Cache[Epoch | None, StateView]] = Cache(_VIEWS_MAX)
 
     def view(self, epoch: Epoch | None = None) -> StateView:
         """Return the state after `epoch`, by default the latest.
 
         Raises PrunedHistory, and Elsewhere after a split.
         """
-        if self._last is not None and self._last[0] == epoch:
-            return self._last[1]
-        view = StateView(self._store.snapshot(), epoch)
-        if view.place.shard_count != self._shard_count:
-            raise Elsewhere(f"shard {self._shard_id} has been split")
-        if epoch is not None:
-            self._last = epoch, view
+        if (view := self._views.get(epoch)) is None:
+            view = StateView(self._snapshot, epoch)
+            if view.place.shard_count != self._shard_count:
+                raise Elsewhere(f"shard {self._shard_id} has been split")
+            self._views.put(epoch, view)
         return view
 
     def blocks(self) -> BlockStore:
-        """Return a snapshot of the committed blocks."""
-        return BlockStore(self._store.snapshot())
+        """Return the committed blocks."""
+        return self._blocks
+
+    @cached_property
+    def _snapshot(self) -> Reader:
+        """The snapshot of all views and blocks. A database reads fastest from the one that it has read last."""
+        return self._store.snapshot()
+
+    @cached_property
+    def _blocks(self) -> BlockStore:
+        return _FrozenBlocks(self._snapshot)
 
     def shows_code_to_all(self, contract: Recipient) -> bool:
         """Return whether callers under any shard key see the code of `contract` (`runners/evm/contract_rule.py`)."""

@@ -8,7 +8,7 @@ import pytest
 from cluster.runtime.engine import start_engine
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.forks import RULES, use_interpreter
-from quarkparsec.runners.evm.native.batches import BatchHost
+from quarkparsec.runners.evm.native.trial_host import TrialHost
 from quarkparsec.runners.evm.native.interpreter import NativeInterpreter
 from quarkparsec.runners.evm.native.table import SEED_BYTES
 from tests.kernels.modes import as_python
@@ -48,7 +48,7 @@ def interpreter_with(machine=None):
 
 def in_a_plain_host():
     """Run the machine in machine code, and the host's kernel as Python, where mistakes can be planted."""
-    with as_python(BatchHost):
+    with as_python(TrialHost):
         return running_in(interpreter_with().run)
 
 

@@ -17,6 +17,7 @@ layout       where things are in an arena
 
 host         storage, accounts, logs, calls and failures
 batches      the same for many calls in a row
+trial_host   the same for one unsigned call, whose lowest gas limit it finds
 table        the host's slots and codes
 events       what the host has changed, and how that is undone
 

@@ -24,7 +24,6 @@ from quarkparsec.runners.evm.native.host import (
     Host,
 )
 from quarkparsec.runners.evm.native.layout import WORD, Mailbox, Registers
-from quarkparsec.runners.evm.native.table import ROWS_MAX
 
 CALLS_BYTES_MAX: Final = 2**22
 """The maximum size of a batch's packed calls with their data. Data costs gas, so `runners.batch` stays far below
@@ -79,40 +78,10 @@ class BatchHost(Host):
         return self._run_batch(self._take_answer())
 
     @entry
-    def begin_trial(self, base: int) -> int:
-        """Start the single call whose outermost frame Python has written at `base`, and run it as `resume_trial`
-        does (`trials`)."""
-        box = Mailbox(self.arena)
-        if self.table.count > ROWS_MAX // 2:
-            self.table.empty()
-        self._base, box.frame, box.resume, self._reports_accesses = base, base, at.BEGIN, True
-        self.results.size, self.results.count = 0, 0
-        self._begin_transaction(True)
-        return self._run_trial(NO_REQUEST)
-
-    @entry
-    def resume_trial(self) -> int:
-        """Continue the single call, and return the next request. At END, the call is undone, and `results` has its
-        `BatchResult`, or nothing if the host has given it up."""
-        return self._run_trial(self._take_answer())
-
-    @entry
     def give_up(self) -> int:
         """Undo the current call, and end the batch."""
         self.events.undo(Registers(self.arena[self._base :]), self.table)
         return END
-
-    def _run_trial(self, request: int) -> int:
-        request = self._run_until_request(request)
-        if request in (READ_WORD, READ_CODE, COMPUTE, CHECK_TIME):
-            return request
-        if self._has_ended(request) and self.events.can_summarize(self.table, False):
-            self._report()
-        return self.give_up()
-
-    def _has_ended(self, request: int) -> bool:
-        """Return whether the call has ended in one of the ways that a `BatchResult` can express."""
-        return request == END and self.status in (at.HALTED, at.REVERTED, at.OUT_OF_GAS)
 
     def _run_batch(self, request: int) -> int:
         """Run the batch's calls one after another, until a request that Python must answer, or the end. Abort the
@@ -121,14 +90,18 @@ class BatchHost(Host):
             request = self._run_until_request(request)
             if request in (READ_WORD, READ_CODE, COMPUTE, CHECK_TIME):
                 return request
-            has_ended = self._has_ended(request)
-            if not (has_ended and self.events.can_summarize(self.table, self._reports_accesses)):
+            if not self._can_report(request, self._reports_accesses):
                 return self.give_up()
             self._report()
             if self._position == self._calls.size:
                 return END
             self._begin_call()
             request = NO_REQUEST
+
+    def _can_report(self, request: int, reports_accesses: bool) -> bool:
+        """Return whether the call has ended at `request`, in a way that a `BatchResult` can express."""
+        has_ended = request == END and self.status in (at.HALTED, at.REVERTED, at.OUT_OF_GAS)
+        return has_ended and self.events.can_summarize(self.table, reports_accesses)
 
     def _begin_call(self) -> None:
         box, call = Mailbox(self.arena), Call(self._calls.data[self._position :])

@@ -29,7 +29,6 @@ from quarkparsec.runners.evm.faults import (
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.analyses import Analyses
-from quarkparsec.runners.evm.native.batches import BatchHost
 from quarkparsec.runners.evm.native.flushing import Flusher
 from quarkparsec.runners.evm.native.host import CACHEABLE, END, PAY, READ_WORD
 from quarkparsec.runners.evm.native.layout import (
@@ -42,6 +41,7 @@ from quarkparsec.runners.evm.native.layout import (
     Registers,
 )
 from quarkparsec.runners.evm.native.requests import Requests
+from quarkparsec.runners.evm.native.trial_host import TrialHost
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import BatchCall, BatchResult, ReadWord
 from quarkparsec.state.missing import KeysNeeded
@@ -349,13 +349,13 @@ class HostRunner:
             frame.gas += registers.gas
 
 
-def guarded_host() -> BatchHost:
+def guarded_host() -> TrialHost:
     """Allocate a host. Raises OSError if the system refuses the memory.
 
     Its arena (`layout`) lies between inaccessible guard pages, so a bug in the machine ends the process instead of
     corrupting other memory.
     """
-    host = new_instance(BatchHost)
+    host = new_instance(TrialHost)
     for guard in (host.guard_before, host.guard_behind):
         start, size = ctypes.c_void_p(address_of(guard)), ctypes.c_size_t(len(guard))
         if _libc.mprotect(start, size, _NO_ACCESS):
@@ -363,7 +363,7 @@ def guarded_host() -> BatchHost:
     return host
 
 
-def shrink(host: BatchHost) -> None:
+def shrink(host: TrialHost) -> None:
     """Return to the operating system the pages that deep calls, a large memory or large logs have touched in
     `host`.
     """

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import Final, Protocol
 
-from msgspec import msgpack
+from msgspec import Struct, msgpack
 
 from quarkparsec.errors import QuarkparsecError
 from quarkparsec.runners.block_context import BlockContext
@@ -41,7 +41,6 @@ from quarkparsec.types import Recipient, Slot
 GUESSES_MAX: Final = 2**14
 """Instructions whose last words are remembered: 2 MB. A large contract reads storage in a few hundred places."""
 
-_decode_result: Final = msgpack.Decoder(BatchResult).decode
 _BLOCK: Final = slice(BOX.has_clz, Mailbox.SIZE)
 _RESULT, _TIMESTAMP, _BASE_FEE = (
     slice(start, start + WORD) for start in (BOX.result, BOX.timestamp, BOX.base_fee)
@@ -49,6 +48,20 @@ _RESULT, _TIMESTAMP, _BASE_FEE = (
 _FRAME, _ANSWER, _CODE, _PC = (
     offset // 8 for offset in (BOX.frame, BOX.answer, FRAME.code, FRAME.pc)
 )
+
+
+class TrialResult(Struct, frozen=True, gc=False, array_like=True):
+    """What the host says about one run."""
+
+    result: BatchResult
+    failed_frames: int = 0
+    has_read_time: int = 0
+    slack: int | None = None
+    """How much lower the gas limit could have been without changing anything. None if the call has failed, or may
+    notice its limit."""
+
+
+_decode_result: Final = msgpack.Decoder(TrialResult).decode
 
 
 class NotOrdinary(QuarkparsecError):
@@ -71,31 +84,34 @@ class TrialRunner(HostRunner):
     def __init__(self, machine: MachineCode, secret: bytes, memory_bytes_max: int) -> None:
         super().__init__(machine, secret, memory_bytes_max)
         self._all_numbers: Final = self._arena.cast("q")
+        self._results: Final = self._host.results.data
+        self._described = b""
         self._guesses: Final[dict[int, int]] = {}
         """By the memory address of an instruction, the last true word that it has read."""
 
     def describe(self, block: BlockContext) -> bytes:
         """Return `block` in the form that `begin` takes. That is worth keeping for all calls in the block."""
         self._describe(block, is_watched=False)
-        return bytes(self._arena[_BLOCK])
+        self._described = bytes(self._arena[_BLOCK])
+        return self._described
 
     def begin(self, state: TrialState, described: bytes, world: World) -> None:
         """Prepare for runs on `state` in the `described` block. `world` has the precompiled contracts and the time
         limit."""
-        if len(self._guesses) > GUESSES_MAX:
-            self._guesses.clear()
-        self._arena[_BLOCK], self._state, self._world = described, state, world
+        if self._flusher.version is not state:
+            self._host.forget(True)
+            self._analyses.release()
+            self._flusher.version = state
+        if described is not self._described:
+            self._arena[_BLOCK] = self._described = described
+        self._state, self._world = state, world
 
     def run(
         self, call: CallMessage, code: bytes, gas: int, price: int, block: BlockContext
-    ) -> BatchResult:
+    ) -> TrialResult:
         """Run `code` for `call` with `gas`, and undo that. Only the time and the base fee of `block` may differ from
         the described one. Raises NotOrdinary, and the errors of the state and the world."""
         host, arena, data = self._host, self._arena, call.data
-        if self._flusher.version is not self._state:
-            host.forget(True)
-            self._analyses.release()
-            self._flusher.version = self._state
         base = at.FRAMES + len(data) + -len(data) % WORD
         address, marks, _, _ = self._analyses.of_contract(code)
         arena[at.FRAMES : at.FRAMES + len(data)] = data
@@ -106,23 +122,27 @@ class TrialRunner(HostRunner):
             *(arena, base, gas, address, marks, len(code), False, 0, at.FRAMES, len(data), 0),
             *(False, call.to, call.sender, call.value.to_bytes(WORD)),
         )
-        try:
-            request = host.begin_trial(base)
-            if request != END:
+        self._all_numbers[_FRAME] = base
+        if (request := host.begin_trial()) != END:
+            try:
                 self._answer_all(request)
-        except BaseException:
-            host.give_up()
-            raise
-        finally:
-            self.release(0)
-        if not (size := host.results.size):
+            except BaseException:
+                host.give_up()
+                self._tidy()
+                raise
+            self._tidy()
+        if not (size := self._all_numbers[_ANSWER]):
             raise NotOrdinary
-        return _decode_result(host.results.data[:size])
+        return _decode_result(self._results[:size])
 
-    @property
-    def failed_frames(self) -> int:
-        """The inner frames that have failed in the last run."""
-        return self._host.events.failed_frames
+    def _tidy(self) -> None:
+        """Free memory after a run that has asked for something. A run that asks for nothing can't take much."""
+        if len(self._guesses) > GUESSES_MAX:
+            self._guesses.clear()
+        self.release(0)
+        if self._flusher.version is None:  # the analyses are gone, to which the table points
+            self._host.forget(True)
+            self._flusher.version = self._state
 
     def _answer_all(self, request: int) -> None:
         """Answer the host's requests, starting with `request`, until the call has ended."""
