@@ -19,6 +19,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from typing import Final
 
 from cluster.bus.connection import Connection
@@ -88,10 +89,16 @@ class LeaseTracker:
 
     def holds(self) -> bool:
         """Return whether the lease is valid, so that no block can be made without this process being notified."""
+        is_endless = self._has_single_master and self._far_end is None
+        return is_endless or boot_time_ms() < self.end_ms
+
+    @property
+    def end_ms(self) -> float:
+        """When the lease ends, unless it is renewed."""
         if not self._has_single_master:
-            return boot_time_ms() < self._until_ms
+            return self._until_ms
         # A firewall that rejects packets causes refusals, too, but only after the bus has waited for this long.
-        return self._far_end is None or boot_time_ms() < self._known_ms + SILENCE_MS
+        return math.inf if self._far_end is None else self._known_ms + SILENCE_MS
 
     async def until_renewed(self) -> None:
         """Wait for the answer to the next lease query. Returns early if no master has answered for MASTER_RESTART_MS.

@@ -119,6 +119,7 @@ class ClusterNode:
         self.limits: Final = router.limits
         self.min_epoch_ms: Final = router.genesis.min_epoch_ms
         self.start: Final = router.start
+        self.is_head_known: Final = router.root.is_head_known
         self.until_head_known: Final = router.root.until_head_known
         self.block_hashes = router.root.hashes
         self._admission: Final = admission
@@ -326,7 +327,7 @@ class ClusterNode:
         return await self._decode_mined(found)
 
     def is_on_its_way(self, transaction_hash: Hash32) -> bool:
-        return self._admission.first_epoch(transaction_hash) > self.head().number
+        return self._admission.first_epoch(transaction_hash) > self.last_seen_head().number
 
     async def committed(
         self, transaction_hash: Hash32, client: str, limit_ms: int

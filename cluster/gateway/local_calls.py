@@ -46,7 +46,7 @@ _UNMEASURED_S: Final = 0.000_3
 _ATTEMPT_S_MIN: Final = 1e-6
 """Added to each attempt, so that one always shows in its slice, however coarse the clock is."""
 
-SLICE_S: Final = 0.002
+SLICE_S: Final = 0.003
 """After attempts have taken so long, the event loop handles other requests first."""
 
 ROUNDS_MAX: Final = 24

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import deque
-from collections.abc import Callable, Iterable, MutableSequence
+from collections.abc import Callable, Collection, Iterable, MutableSequence
 from functools import partial
 from time import monotonic
 from typing import Final
@@ -49,29 +49,20 @@ RowsCallback = Callable[[dict[Row, bytes], str], None]
 """Gets the rows that have come, and the error of a shard that is unavailable, or ""."""
 
 
-class _RowsRequest:
-    """A request for rows, which waits for their batches."""
+class _Join:
+    """Calls a function when all of some batches have their answers."""
 
-    __slots__ = ("_open", "_places", "_then")
+    __slots__ = ("_open", "_then")
 
-    def __init__(self, places: list[tuple[Row, _Batch]], then: RowsCallback) -> None:
-        self._places, self._then = places, then
-        batches = {batch for _, batch in places}
-        self._open = len(batches)
+    def __init__(self, batches: Collection[_Batch], then: Callable[[], None]) -> None:
+        self._open, self._then = len(batches), then
         for batch in batches:
             batch.callbacks.append(self._on_batch)
 
     def _on_batch(self) -> None:
         self._open -= 1
-        if self._open:
-            return
-        fetched, error = {}, ""
-        for row, batch in self._places:
-            if type(value := batch.values[row[1]]) is bytes:
-                fetched[row] = value
-            else:
-                error = error or batch.error
-        self._then(fetched, error)
+        if not self._open:
+            self._then()
 
 
 class MultiGets:
@@ -101,13 +92,34 @@ class MultiGets:
             raise Unavailable(batch.error)
         return batch.values[key]
 
+    async def get_each(
+        self, shards: Iterable[int], shard_count: int, epoch: int, key: bytes
+    ) -> list[GotValue | Unavailable]:
+        """Read `key` from each of `shards`, and return its value or the shard's error."""
+        if self._is_in_process:
+            return [None for _ in shards]
+        batches = [self._add((shard_id, shard_count, epoch), key) for shard_id in shards]
+        done: list[Callable[[], None]] = []
+        waiter = self._carry(done)
+        _Join(batches, done[0])
+        await waiter
+        return [Unavailable(one.error) if one.error else one.values[key] for one in batches]
+
     def get_rows(
         self, rows: Iterable[Row], shard_count: int, epoch: int, then: RowsCallback
     ) -> None:
         """Read `rows` of the state after `epoch`, at least one, and call `then`."""
-        _RowsRequest(
-            [(row, self._add((row[0], shard_count, epoch), row[1])) for row in rows], then
-        )
+        places: dict[Row, _Batch] = {}
+        batch = None
+        for row in rows:
+            if batch is None or batch.shard_id != row[0] or len(batch.values) >= LENT_AT_ONCE_MAX:
+                batch = self._add((row[0], shard_count, epoch), row[1])
+            batch.values[row[1]], places[row] = None, batch
+        batches, hand_over = set(places.values()), partial(_hand_over, places, then)
+        if batch is not None and len(batches) == 1:
+            batch.callbacks.append(hand_over)
+        else:
+            _Join(batches, hand_over)
         self._count_request()
 
     async def until_tick(self) -> None:
@@ -172,6 +184,17 @@ class MultiGets:
         finally:
             while batch.callbacks:  # they refer to the batch, so none may stay
                 batch.callbacks.popleft()()
+
+
+def _hand_over(places: dict[Row, _Batch], then: RowsCallback) -> None:
+    """Call `then` with the rows in `places` that their batches have brought."""
+    fetched, error = {}, ""
+    for row, batch in places.items():
+        if type(value := batch.values[row[1]]) is bytes:
+            fetched[row] = value
+        else:
+            error = error or batch.error
+    then(fetched, error)
 
 
 def _wake(waiter: asyncio.Future[None]) -> None:

@@ -61,6 +61,9 @@ from quarkparsec.wire.root_queries import (
 
 log = logging.getLogger("root")
 
+_CHECKED_MS: Final = 5
+"""How long a check of the lease serves further requests. It takes longer than the cheapest of them."""
+
 _LEADERLESS: Final = (
     "no master leads the chain at present; "
     "if that lasts, start the masters and the etcd members that are down, and check their disks"
@@ -119,6 +122,8 @@ class RootTracker:
         self._lease: Final = LeaseTracker(has_single_master=len(masters) == 1)
         self._head: RootBlock | None = None
         """The latest block received. Its number only falls when a development chain is rewound."""
+        self._checked_until_ms = 0.0
+        """Until when the last check of the lease counts."""
         self._has_new_head = asyncio.Event()
         """Set and replaced for each new head."""
         self._overdue_block = 0
@@ -176,6 +181,14 @@ class RootTracker:
                 f"this gateway hasn't received block {self._overdue_block} from the master yet"
             )
 
+    def is_head_known(self) -> bool:
+        """Return whether `until_head_known` would return at once."""
+        if (time_ms := boot_time_ms()) >= self._checked_until_ms:
+            if self._has_other_gateways() or not self._lease.holds() or self._lease.is_outdated:
+                return False
+            self._checked_until_ms = min(time_ms + _CHECKED_MS, self._lease.end_ms)
+        return self.scoreboard is None or not self._is_after_head(self.scoreboard.head)
+
     async def until_head_known(self) -> None:
         """Wait until the head is known to be the latest block. After a timeout, later calls return at once until it
         is.
@@ -218,6 +231,11 @@ class RootTracker:
             return self._trouble
         reason = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
         return TroubleChanged(reason, self._trouble.shards)
+
+    @property
+    def has_lagging_shards(self) -> bool:
+        """Whether the master's last report names shards that take no part in the epochs."""
+        return bool(self._trouble.shards)
 
     async def by_number(self, number: Epoch, *, or_earlier: bool = False) -> RootBlock | None:
         """Return root block `number`, or None if it doesn't exist yet. If it is pruned, raise PrunedHistory, or with

@@ -7,6 +7,7 @@ needs the directory. What a multi-get doesn't bring is asked with a query of its
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from typing import Any, Final
@@ -43,6 +44,9 @@ class StateRows:
         """`request` sends a query of its own, and returns its result."""
         self._router: Final = router
         self._request: Final = request
+        self._first_epoch: Final = (
+            math.inf if router.genesis.development else router.genesis.first_block
+        )
         self._tasks: Final[set[asyncio.Task[None]]] = set()
         self._lasting: Final = Lasting()
         self._blocks: Final[Cache[tuple[Epoch, int], BlockRows]] = Cache(BLOCKS_MAX)
@@ -50,9 +54,9 @@ class StateRows:
     def after(self, epoch: Epoch) -> BlockRows | None:
         """Return the rows of the state after `epoch`, or None if only a shard can interpret them: the user of a
         development chain changes them without a block, and before a migration, homes had no forwarding pointers."""
-        genesis, shard_count = self._router.genesis, self._router.root.head().shard_count
-        if genesis.development or epoch < genesis.first_block:
+        if epoch < self._first_epoch:
             return None
+        shard_count = self._router.root.head().shard_count
         rows = self._blocks.get((epoch, shard_count))
         if rows is None or len(rows.rows) > KNOWN_ROWS_MAX:
             rows = BlockRows(epoch, shard_count, self._lasting)

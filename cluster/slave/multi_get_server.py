@@ -11,7 +11,7 @@ from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.jsonrpc.gateway.pointers import PointerStore
 from quarkparsec.shard.queries.multi_get import NONCE, POINTER, TRANSACTION, multi_get
 from quarkparsec.shard.transaction_status import find_transaction
-from quarkparsec.types import Epoch, Hash32, Recipient, ShardId
+from quarkparsec.types import Hash32, Recipient, ShardId
 from quarkparsec.wire.queries import GotValue, MultiGet, MultiGot, Pointer, TransactionResponse
 
 
@@ -37,11 +37,10 @@ class MultiGetServer:
         return self._answer(shard, request)
 
     def _answer(self, shard: OpenShard, request: MultiGet) -> MultiGot:
-        view = shard.shared_view().view(Epoch(request.epoch))
         is_ready = isinstance(shard, LeaderShard) and shard.is_caught_up
         leads = is_ready and self._registry.led.get(shard.shard_id) is shard
         leader = _Leader(self._registry, self._registry.led[shard.shard_id]) if leads else None
-        return multi_get(view, request.keys, partial(self._read, leader))
+        return multi_get(shard.shared_view(), request, partial(self._read, leader))
 
     def _read(self, leader: _Leader | None, key: bytes) -> GotValue:
         """Read a key that isn't a row of the state."""

@@ -86,11 +86,9 @@ class BodyEntry(Struct, frozen=True, gc=False, array_like=True):
     def from_item(cls, item: rlp.Item) -> BodyEntry:
         """Read a decoded entry. Raises InvalidInput."""
         raw, sender, frame_key, abandoned_gas = _as_list(item, 4)
+        key, gas = rlp.scalars((frame_key, abandoned_gas), (32, 64))
         return cls(
-            _as_bytes(raw),
-            Recipient(_as_bytes(sender, RECIPIENT_BYTES)),
-            ShardKey(rlp.scalar(frame_key, bits=32)),
-            Gas(rlp.scalar(abandoned_gas, bits=64)),
+            _as_bytes(raw), Recipient(_as_bytes(sender, RECIPIENT_BYTES)), ShardKey(key), Gas(gas)
         )
 
 

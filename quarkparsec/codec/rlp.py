@@ -186,6 +186,17 @@ def _items(encoded: bytes, offset: int, end: int, depth: int) -> list[Item]:
         elif prefix == 0xC0 and depth < DEPTH_MAX:
             items.append([])
             offset += 1
+        elif (
+            prefix in (0xB8, 0xF8)
+            and offset + 2 < end
+            and _SHORT_MAX < encoded[offset + 1] <= end - offset - 2
+        ):
+            start = offset + 2
+            offset = start + encoded[offset + 1]
+            is_list = prefix == 0xF8
+            items.append(
+                _items(encoded, start, offset, depth + 1) if is_list else encoded[start:offset]
+            )
         else:
             is_list, start, stop = _header(encoded, offset, end)
             items.append(

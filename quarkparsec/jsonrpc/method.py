@@ -75,7 +75,12 @@ class Client(NamedTuple):
     def pay(self, cost: int) -> None:
         """Spend a part of the budget. Raises RpcError if there isn't enough left."""
         if not self.spend(cost):
-            raise RpcError(LIMIT_EXCEEDED, "too many requests")
+            raise too_many_requests()
+
+
+def too_many_requests() -> RpcError:
+    """Return the error for a request that its client can't pay for."""
+    return RpcError(LIMIT_EXCEEDED, "too many requests")
 
 
 class Method(NamedTuple):

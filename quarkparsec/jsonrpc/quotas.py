@@ -53,6 +53,7 @@ class RateLimiter:
         A shared `ledger` begins as zeros, and each of its limiters has another `column`, from 0 on.
         """
         self._per_second: Final = per_second
+        self.is_limited: Final = bool(per_second)
         self._max: Final = per_second * RPC_BUDGET_SECONDS
         self._per_byte: Final = min(1, per_second / RPC_BUDGET_PER_SECOND) / RPC_BYTES_PER_UNIT
         """A small budget pays less for bytes. Otherwise it could never afford a large request or answer."""
@@ -141,14 +142,14 @@ class MemoryBudget(Shares):
 
 
 class ResponseBytes:
-    """The bytes of one answer and its request, as a context. When it ends, their memory is free again, and it can
-    count the next answer."""
+    """The bytes of one answer and its request, as a context. When it ends, their memory is free again."""
 
     def __init__(self, budget: MemoryBudget, network: str, pay: Callable[[int], bool]) -> None:
         self._budget: Final = budget
         self._network: Final = network
         self._pay: Final = pay
-        self._size_bytes = 0
+        self.size_bytes = 0
+        """Up to SMALL_RESPONSE_BYTES_MAX, nothing is reserved, and the context needn't end."""
         self._held_bytes = 0
         self._has_failed = False
 
@@ -158,17 +159,17 @@ class ResponseBytes:
     def __exit__(self, *_: object) -> None:
         if self._held_bytes:
             self._budget.give_back(self._network, self._held_bytes)
-        self._size_bytes, self._held_bytes, self._has_failed = 0, 0, False
+        self._held_bytes, self._has_failed = 0, False
 
     def add(self, size_bytes: int) -> bool:
         """Reserve and pay for `size_bytes` more. After the first failure, the answer is dropped, and this always
         returns False.
         """
-        self._size_bytes += size_bytes
-        if self._size_bytes > SMALL_RESPONSE_BYTES_MAX and not self._has_failed:
-            missing_bytes = self._size_bytes - self._held_bytes
+        self.size_bytes += size_bytes
+        if self.size_bytes > SMALL_RESPONSE_BYTES_MAX and not self._has_failed:
+            missing_bytes = self.size_bytes - self._held_bytes
             if self._pay(missing_bytes) and self._budget.take(self._network, missing_bytes):
-                self._held_bytes = self._size_bytes
+                self._held_bytes = self.size_bytes
             else:
                 self._has_failed = True
         return not self._has_failed

@@ -73,7 +73,7 @@ class FieldNames:
 
     def of(self, value: object) -> dict[str, Any]:
         """Read an object: its known fields, under their usual names. Raises InvalidInput."""
-        fields = as_object(value)
+        fields = value if type(value) is dict else as_object(value)
         if self._names.issuperset(fields):
             return fields
         known: dict[str, Any] = {}
@@ -101,7 +101,10 @@ def parse_fields(
     parsed = {}
     for name, value in fields.items():
         if value is not None and name in parsers:
-            parsed[name] = _named(name, parsers[name], value)
+            try:
+                parsed[name] = parsers[name](value)
+            except InvalidInput as error:
+                raise InvalidInput(f"{name}: {error}") from None
     return parsed
 
 

@@ -5,8 +5,8 @@
                                               └──────────────────────── Begin ────────────────────┘
 
 A transaction waits in its sender's shard, and ends in a block of that shard or of the one that executed it. The
-gateway that admitted it knows both, and another one reads them from a pointer (pointers.py). It asks their slaves
-first. If the call has taken a route, its sender's shard says where to. Then it asks all slaves, by these rules:
+gateway that admitted it knows both, and another one reads them from a pointer (pointers.py). It asks those first:
+by multi-gets for the transaction, and here for its stage. Then it asks all slaves, by these rules:
 
 1. Shards don't commit an epoch at the same instant. So a transaction may have left one shard's pool before the other
    shard shows its block. That block is no later than the last one that the first shard has applied. So if no slave
@@ -27,7 +27,7 @@ from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, REARRANGED_POLL_MS, SUCCESSOR_POLL_MS
 from quarkparsec.root.topology import Topology
 from quarkparsec.shard.transaction_status import furthest
-from quarkparsec.types import Hash32, ShardId, ShardKey, Stage, shard_of
+from quarkparsec.types import Hash32, ShardKey, Stage, shard_of
 from quarkparsec.wire.queries import (
     FindStatus,
     FindTransaction,
@@ -154,7 +154,6 @@ class Search(Generic[Sought]):
         self._query: Final[SearchKind[Sought]] = query
         self._epoch: Final = epoch
         self._keys = keys
-        self._shards: tuple[ShardId, ...] = ()
         self._likely: list[str] = []
         """Slaves to ask next, one at a time."""
         self._best: Sought | None = None
@@ -165,17 +164,11 @@ class Search(Generic[Sought]):
         self._pause_budget_ms = CATCH_UP_TIMEOUT_MS
         """The time that is left for pauses before the search fails."""
 
-    @property
-    def likely_shards(self) -> tuple[ShardId, ...]:
-        """The shards for which a likely slave is being asked; none if the slaves must search all of theirs."""
-        return self._shards if self._round is _Round.LIKELY else ()
-
     def step(self, event: Begin | Answered[Sought]) -> Effect[Sought]:
         """Handle `event`, and return the next effect."""
         if isinstance(event, Begin):
             self._topology = event.topology
             self._likely = likely_slaves(self._keys, event.topology)
-            self._shards = tuple([shard_of(key, event.topology.shard_count) for key in self._keys])
             self._keys = ()  # likely slaves are asked only once
             return self._ask_next()
         if self._round is _Round.LIKELY:
@@ -201,18 +194,11 @@ class Search(Generic[Sought]):
         """Handle the `outcome` of a likely slave. If it is unreachable, the next one may have the transaction."""
         if not isinstance(outcome, QuarkparsecError):
             self._best = self._query.best((self._best, outcome.found))
-            if isinstance(outcome, TransactionResponse) and outcome.routed_to is not None:
-                self._follow_route(shard_of(outcome.routed_to, self._topology.shard_count))
         elif not isinstance(outcome, Unavailable):
             return SearchFailed(outcome)
         if self._best is not None and self._query.is_final(self._best):
             return Found(self._best)
         return self._ask_next()
-
-    def _follow_route(self, shard_id: ShardId) -> None:
-        if shard_id not in self._shards:
-            self._shards = shard_id, *self._shards
-            self._likely.insert(0, self._topology.holder(shard_id))
 
     def _on_outcomes(
         self, outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]

@@ -6,12 +6,14 @@ its transactions, logs and gas from the beginning of its own block, and a client
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.shard.queries.blocks import BlockId
 from quarkparsec.shard.queries.receipt_json import BlockMark
-from quarkparsec.types import ShardId
+from quarkparsec.types import ShardId, Wei
 
 
 def transaction_count(block: RootBlock) -> int:
@@ -41,6 +43,9 @@ def mark(block: RootBlock) -> BlockMark:
 
 def mark_of(header: Header) -> BlockMark:
     """Return the fields of `header` that its block's transactions, receipts and logs repeat."""
-    return BlockMark(
-        data(header.hash), quantity(header.number), quantity(header.timestamp), header.base_fee
-    )
+    return _mark(header.hash, header.number, header.timestamp, header.base_fee)
+
+
+@lru_cache(maxsize=64)  # wallets ask for all receipts of a block, one by one
+def _mark(block_hash: bytes, number: int, timestamp: int, base_fee: Wei) -> BlockMark:
+    return BlockMark(data(block_hash), quantity(number), quantity(timestamp), base_fee)

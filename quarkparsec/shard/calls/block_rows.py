@@ -39,8 +39,8 @@ class Lasting:
 
     def __init__(self) -> None:
         self.codes: Final[Cache[bytes, bytes]] = Cache(CODE_CACHE_MAX)
-        self.guesses: Final[Cache[Row, Any]] = Cache(KNOWN_ROWS_MAX)
-        """The last values of contracts' accounts and words, at any block."""
+        self.guesses: Final[dict[Row, Any]] = {}
+        """The last values of contracts' accounts and words, at any block. It is emptied when it is full."""
 
 
 class BlockRows:
@@ -64,17 +64,20 @@ class BlockRows:
     def store(self, fetched: Mapping[Row, bytes]) -> None:
         """Keep the `fetched` rows, which are encoded as in `queries.multi_get`."""
         rows, guesses = self.rows, self.guesses
+        if len(guesses) > KNOWN_ROWS_MAX:
+            guesses.clear()
         for row, value in fetched.items():
+            if row in rows:  # many calls have lacked it
+                continue
             kind = row[1][0]
             if row[0] == ROOT_CHAIN:
                 rows[row] = value
             elif kind == _STORAGE:
-                rows[row] = word = int.from_bytes(value)
-                guesses.put(row, word)
+                rows[row] = guesses[row] = int.from_bytes(value)
             elif kind == _ACCOUNT:
                 rows[row] = account = Account.decode(value) if value else None
                 if account and account.code_hash != EMPTY_HASH:
-                    guesses.put(row, account)
+                    guesses[row] = account
             else:
                 self._codes.put(row[1][len(CODE) :], value)
 

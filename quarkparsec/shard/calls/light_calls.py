@@ -62,6 +62,7 @@ overridden account or slot, or `_ITEM_BYTES` of data or code. An authorization c
 
 _ITEM_BYTES: Final = 512
 _SIGNATURE_ITEMS: Final = 16
+_DATA_BYTES_MAX: Final = INPUT_ITEMS_MAX * _ITEM_BYTES
 
 PRECOMPILE_GAS_MAX: Final = 20_000
 """The price of one precompiled contract's run in a light call: less than a millisecond."""
@@ -82,7 +83,8 @@ class _Contract(NamedTuple):
     key: int | None
     """The shard key of its words; None if they are spread."""
     has_words: bool
-    is_true: bool
+    missing: dict[Row, None]
+    """The rows that have been guessed for it."""
 
 
 class _OrdinaryState:
@@ -90,43 +92,45 @@ class _OrdinaryState:
 
     def __init__(self, rows: BlockRows, special: frozenset[Recipient | None]) -> None:
         self.rows: Final = rows
-        self.guessed: Final[dict[Recipient, _Contract]] = {}
-        """The accounts for which the current attempt has guesses."""
         self._special: Final = special
         self._true: Final[dict[Recipient, _Contract]] = {}
+        self._guessed: Final[dict[Recipient, _Contract]] = {}
+        """The contracts whose rows are on their way. Many calls may ask for them meanwhile."""
 
     def code(self, recipient: Recipient) -> tuple[bytes, bool]:
-        code, _, _, is_true = self._true.get(recipient) or self._find(recipient)
-        return code, is_true
+        code, _, _, missing = self._true.get(recipient) or self._find(recipient)
+        return code, not missing
 
     def word(self, recipient: Recipient, slot: Slot) -> tuple[int | None, bool]:
-        _, key, has_words, is_true = self._true.get(recipient) or self._find(recipient)
+        _, key, has_words, missing = self._true.get(recipient) or self._find(recipient)
         if not has_words:
-            return 0, is_true
-        word, is_fetched = self.rows.word_or_guess(recipient, key, slot)
-        return word, is_true and is_fetched
+            return 0, not missing
+        found = self.rows.word_or_guess(recipient, key, slot)
+        return (found[0], False) if missing else found
 
     def _find(self, recipient: Recipient) -> _Contract:
         """Find the account of `recipient` in the rows. Raises NotOrdinary unless it has EVM code or none."""
+        rows, guessed = self.rows, self._guessed.get(recipient)
+        if guessed is not None and rows.rows.keys().isdisjoint(guessed.missing):
+            rows.missing.update(guessed.missing)
+            return guessed
         if recipient in self._special:
             raise NotOrdinary
-        if (found := self.guessed.get(recipient)) is not None:
-            return found
-        rows, state = self.rows, ClusterState(self.rows)
-        earlier, rows.missing = rows.missing, {}
+        state, missing = ClusterState(rows), dict[Row, None]()
+        earlier, rows.missing = rows.missing, missing
         try:
             account = state.account(recipient)
             code = rows.code(account.code_hash) if account and account.has_code else b""
-            is_true = not rows.missing
         finally:
-            earlier.update(rows.missing)
+            earlier.update(missing)
             rows.missing = earlier
         if code and code[0] == RESERVED_BYTE:
             raise NotOrdinary
         key = None if account is None or recipient in state.joined else account.shard_key
         has_words = account is not None and account.storage_root != EMPTY_TRIE_ROOT
-        found = _Contract(code, key, has_words, is_true)
-        (self._true if is_true else self.guessed)[recipient] = found
+        found = _Contract(code, key, has_words, missing)
+        if code or not missing:
+            (self._guessed if missing else self._true)[recipient] = found
         return found
 
 
@@ -233,7 +237,6 @@ class LightCalls:
         lacks. Raises TooHeavy."""
         rows = setting.state.rows
         rows.missing = {}
-        setting.state.guessed.clear()
         try:
             response = self._run(setting, kind, call)
         except TooHeavy:
@@ -253,7 +256,11 @@ class LightCalls:
         if isinstance(query, CallMessage):
             if kind is EstimateGas:  # a method asks next whether the sender is a wallet with code
                 rows.entry(query.sender, home_key(query.sender))
-            if kind is not ListAccesses and self._is_ordinary(setting, query):
+            is_plain = query.to and query.key is None and query.overrides is NO_OVERRIDES
+            has_more = (
+                query.access_list or query.authorizations or len(query.data) > _DATA_BYTES_MAX
+            )
+            if is_plain and not has_more and kind is not ListAccesses and setting.block.any_key:
                 try:
                     return self._run_in_host(setting, kind, query)
                 except NotOrdinary:
@@ -267,17 +274,6 @@ class LightCalls:
         planned = (planned for block in query.blocks for planned in block.calls)
         _check_size((decode_call(one.call), NO_OVERRIDES) for one in planned)
         return self._run_on_journal(setting, query)
-
-    def _is_ordinary(self, setting: Setting, call: CallMessage) -> bool:
-        """Return whether `call` may be ordinary, as far as that shows before it runs."""
-        return (
-            setting.block.any_key
-            and call.to is not None
-            and call.key is None
-            and len(call.data) <= INPUT_ITEMS_MAX * _ITEM_BYTES
-            and not (call.access_list or call.authorizations)
-            and (call.overrides is NO_OVERRIDES or call.overrides == NO_OVERRIDES)
-        )
 
     def _run_in_host(self, setting: Setting, kind: Kind, call: CallMessage) -> CallResponse:
         if call.max_priority_fee_per_gas:

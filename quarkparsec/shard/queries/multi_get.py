@@ -17,14 +17,15 @@ then sends the query that waits.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import Any
 
 from quarkparsec.errors import Rejected
 from quarkparsec.limits import LENT_AT_ONCE_MAX, LENT_CODE_BYTES_MAX
+from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.state.tables import ACCOUNT, CODE, STORAGE
-from quarkparsec.state.view import StateView
-from quarkparsec.wire.queries import GotValue, MultiGot, TransactionResponse
+from quarkparsec.types import Epoch
+from quarkparsec.wire.queries import GotValue, MultiGet, MultiGot, TransactionResponse
 
 NONCE, TRANSACTION, POINTER = b"N", b"T", b"P"
 
@@ -32,16 +33,19 @@ _ACCOUNT, _STORAGE, _CODE = ACCOUNT[0], STORAGE[0], CODE[0]
 
 
 def multi_get(
-    view: StateView, keys: Sequence[Any], read_other: Callable[[bytes], GotValue]
+    shard: Shard, request: MultiGet, read_other: Callable[[bytes], GotValue]
 ) -> MultiGot:
-    """Read the rows among `keys` from `view`, and the other keys with `read_other`. Raises Rejected.
+    """Read the rows of `request` from `shard`, and its other keys with `read_other`. Raises Rejected, Elsewhere,
+    PrunedHistory.
 
     Once codes and transactions fill the answer, the further keys get None.
     """
+    keys: list[Any] = request.keys
     if len(keys) > LENT_AT_ONCE_MAX:
         raise Rejected(f"a multi-get has at most {LENT_AT_ONCE_MAX} keys")
     values: list[GotValue] = []
-    size_bytes = 0
+    size_bytes, has_rows = 0, any(key[0] in (_STORAGE, _ACCOUNT, _CODE) for key in keys)
+    view = shard.view(Epoch(request.epoch) if has_rows else None)
     for key in keys:
         value: GotValue
         if (kind := key[0]) == _STORAGE:

@@ -11,7 +11,7 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.transaction import ACCESS_LIST, DYNAMIC_FEE, NATIVE, SET_CODE
 from quarkparsec.codec import rlp
 from quarkparsec.codec.json_text import to_json
-from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.queries.blocks import BlockQuery
 from quarkparsec.shard.queries.shard import Shard
@@ -87,21 +87,22 @@ def receipt_view(
     entry: BodyEntry, receipt: Receipt, block: BlockMark, start: Offsets
 ) -> dict[str, Any]:
     """Render a receipt as a JSON object. `start` has the root block's totals before its transaction."""
-    transaction_hash, index = data(keccak(entry.raw)), quantity(start.transactions)
+    # Wallets ask for every receipt, so `data` and `quantity` are written out here.
+    transaction_hash, index = "0x" + keccak(entry.raw).hex(), hex(start.transactions)
     return {
-        "type": quantity(receipt.type),
-        "status": quantity(receipt.status),
+        "type": hex(receipt.type),
+        "status": hex(receipt.status),
         "blockHash": block.hash,
         "blockNumber": block.number,
         "transactionHash": transaction_hash,
         "transactionIndex": index,
-        "from": data(entry.sender),
+        "from": "0x" + entry.sender.hex(),
         "to": optional_recipient(target_in(entry.raw)),
-        "contractAddress": optional_recipient(receipt.contract),
-        "gasUsed": quantity(receipt.gas_used),
-        "cumulativeGasUsed": quantity(start.gas + receipt.gas_used),
-        "effectiveGasPrice": quantity(receipt.effective_gas_price),
-        "logsBloom": data(receipt.bloom),
+        "contractAddress": receipt.contract and data(receipt.contract),
+        "gasUsed": hex(receipt.gas_used),
+        "cumulativeGasUsed": hex(start.gas + receipt.gas_used),
+        "effectiveGasPrice": hex(receipt.effective_gas_price),
+        "logsBloom": "0x" + receipt.bloom.hex(),
         "logs": [
             log_view(log, block, transaction_hash, index, log_index)
             for log_index, log in enumerate(receipt.logs, start.logs)
@@ -114,15 +115,15 @@ def log_view(
 ) -> dict[str, Any]:
     """Render a log of a committed transaction as a JSON object."""
     return {
-        "address": data(log.recipient),
-        "topics": [data(topic) for topic in log.topics],
-        "data": data(log.data),
+        "address": "0x" + log.recipient.hex(),
+        "topics": ["0x" + topic.hex() for topic in log.topics],
+        "data": "0x" + log.data.hex(),
         "blockHash": block.hash,
         "blockNumber": block.number,
         "blockTimestamp": block.timestamp,
         "transactionHash": transaction_hash,
         "transactionIndex": transaction_index,
-        "logIndex": quantity(log_index),
+        "logIndex": hex(log_index),
         "removed": False,
     }
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from functools import partial
 from typing import Any, Final
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
@@ -10,7 +11,13 @@ from quarkparsec.chain.transaction import decode_transaction
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.jsonrpc.arguments.argument import Argument
-from quarkparsec.jsonrpc.arguments.block import BlockReference, find_block, parse_height
+from quarkparsec.jsonrpc.arguments.block import (
+    BlockReference,
+    check_kept,
+    find_block,
+    is_committed,
+    parse_height,
+)
 from quarkparsec.jsonrpc.arguments.scalars import (
     parse_bytes,
     parse_count,
@@ -30,10 +37,14 @@ from quarkparsec.jsonrpc.node import Node, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
 from quarkparsec.jsonrpc.streams import Stream
 from quarkparsec.jsonrpc.views.marks import index_of, mark
-from quarkparsec.jsonrpc.views.receipt import mined_receipt_view, start_of, with_reason
+from quarkparsec.jsonrpc.views.receipt import start_of, with_reason
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
 from quarkparsec.shard.queries.blocks import MinedTransaction, ReadEntries
+from quarkparsec.shard.queries.receipt_json import receipt_view
 from quarkparsec.types import Hash32, Stage
+
+_SHORT_RECEIPT_GAS: Final = 100_000
+"""So little gas pays for at most a few hundred logs, which are rendered at once."""
 
 _HASH: Final = Argument("transaction hash", parse_hash)
 _INDEX: Final = Argument("index", parse_uint64)
@@ -148,11 +159,12 @@ async def _receipt(
     block = await _block_of(node, found)
     if found is None or block is None:
         return None
-    if is_long_receipt(found.receipt):
-        return stream_receipt(found.entry, found.receipt, mark(block), start_of(found, block))
-    view = await node.render_view(
-        len(found.receipt.logs), lambda: mined_receipt_view(found, block)
-    )
+    receipt, start = found.receipt, start_of(found, block)
+    if receipt.gas_used > _SHORT_RECEIPT_GAS and is_long_receipt(receipt):
+        return stream_receipt(found.entry, receipt, mark(block), start)
+    render = partial(receipt_view, found.entry, receipt, mark(block), start)
+    is_short = receipt.gas_used <= _SHORT_RECEIPT_GAS
+    view = render() if is_short else await node.render_view(len(receipt.logs), render)
     if found.receipt.status:
         return view
     mined = [(found.block.shard_id, found.entry, found.receipt)]
@@ -175,7 +187,10 @@ def _not_committed(
 
 async def _block_of(node: Node, found: MinedTransaction | None) -> RootBlock | None:
     """Return the root block of `found`, or None if that is later than the head, and so not visible yet."""
-    return None if found is None else await find_block(node, found.block.epoch)
+    if found is None or not is_committed(node, epoch := found.block.epoch):
+        return None
+    check_kept(node, epoch)
+    return (await node.root_blocks([epoch]))[0]
 
 
 METHODS: Final = (

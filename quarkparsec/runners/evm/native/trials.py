@@ -85,7 +85,7 @@ class TrialRunner(HostRunner):
         super().__init__(machine, secret, memory_bytes_max)
         self._all_numbers: Final = self._arena.cast("q")
         self._results: Final = self._host.results.data
-        self._described = b""
+        self._described, self._needs_tidying = b"", False
         self._guesses: Final[dict[int, int]] = {}
         """By the memory address of an instruction, the last true word that it has read."""
 
@@ -128,17 +128,17 @@ class TrialRunner(HostRunner):
                 self._answer_all(request)
             except BaseException:
                 host.give_up()
-                self._tidy()
                 raise
-            self._tidy()
+            finally:
+                if self._needs_tidying:
+                    self._tidy()
         if not (size := self._all_numbers[_ANSWER]):
             raise NotOrdinary
         return _decode_result(self._results[:size])
 
     def _tidy(self) -> None:
-        """Free memory after a run that has asked for something. A run that asks for nothing can't take much."""
-        if len(self._guesses) > GUESSES_MAX:
-            self._guesses.clear()
+        """Free memory after a run that has asked for more than words. Any other run can't have taken much."""
+        self._needs_tidying = False
         self.release(0)
         if self._flusher.version is None:  # the analyses are gone, to which the table points
             self._host.forget(True)
@@ -156,13 +156,17 @@ class TrialRunner(HostRunner):
                 if word is None:
                     word = guesses.get(instruction, 0)
                 elif is_true:
+                    if len(guesses) > GUESSES_MAX:
+                        guesses.clear()
                     guesses[instruction] = word
                 arena[_RESULT], numbers[_ANSWER] = word.to_bytes(WORD), is_true and CACHEABLE
             elif request == READ_CODE:
+                self._needs_tidying = True
                 code, is_true = state.code(read_slot(arena)[0])
                 address, marks, _, _ = self._analyses.of_contract(code)
                 write_code(arena, BOX.code, address, marks, len(code))
                 numbers[_ANSWER] = CACHEABLE_CODE if is_true else UNCACHEABLE_CODE
             else:
+                self._needs_tidying = True
                 self._requests.answers[request](self._world)
             request = resume()
