@@ -130,17 +130,8 @@ UNCOLLECTED_CONNECTIONS_MAX: Final = 5_000
 """aiohttp leaves broken connections behind as reference cycles, and our processes hardly ever search for old ones. So
 a port does after this many connections. Otherwise, a million malformed requests take 300 MB."""
 
-KNOWN_RESPONSES_MAX: Final = 8_192
-"""Accounts, and as many results of calls, that a gateway remembers of the latest block: 45 MB at most, usually 8."""
-
 CONTRACT_FILTER_RETRY_MS: Final = 1_000
 """A gateway asks the master for its filter of contracts at most this often. The filter may have megabytes."""
-
-BATCH_MAX: Final = 128
-"""Quick reads in one message. A slave reads so many accounts in a millisecond."""
-
-BATCH_WAIT_MS: Final = 5
-"""How long quick reads wait for the batch before them at most. It is usually back sooner."""
 
 HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
 """The time from the connection to the first complete request head."""

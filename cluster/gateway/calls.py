@@ -63,7 +63,7 @@ ENVIRONMENTS_MAX: Final = 8
 REVERTED: Final = "execution reverted"
 
 
-class Calls:
+class CallDispatcher:
     """Read-only execution for one gateway."""
 
     def __init__(self, router: Router, local: LocalCalls | None = None) -> None:

@@ -17,7 +17,7 @@ from typing import Any, Final
 from cluster.bus.identity import Identity
 from cluster.gateway.admission import Admission
 from cluster.gateway.block_waits import BlockWaits
-from cluster.gateway.calls import Calls, error_of
+from cluster.gateway.calls import CallDispatcher, error_of
 from cluster.gateway.load import LoadCache, recent_transactions
 from cluster.gateway.local_calls import LocalCalls
 from cluster.gateway.pending import clock_s, next_plan, pending_block
@@ -133,7 +133,7 @@ class ClusterNode:
         chain = parameters_of(router.genesis, router.limits)
         runs_calls = runs_calls and not self.is_development
         self.local_calls: Final = LocalCalls(chain, self._state) if runs_calls else None
-        calls, filters = Calls(router, self.local_calls), SharedFilters(router.slaves)
+        calls, filters = CallDispatcher(router, self.local_calls), SharedFilters(router.slaves)
         self.call_counts: Final = calls.counts
         self._shared: Final = SharedAnswers()
         traces = RemoteTraces(router, calls, self.request_all)

@@ -21,7 +21,6 @@ from msgspec import Struct
 
 from cluster.gateway.state_rows import StateRows
 from cluster.runtime.engine import load_machine, start_engine
-from quarkparsec.errors import QuarkparsecError
 from quarkparsec.jsonrpc.gateway.call_scheduling import CallTurns, HeavyCalls
 from quarkparsec.limits import SMALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.call_message import CallMessage
@@ -231,7 +230,7 @@ class LocalCalls:
                 self._light = LightCalls(self._chain, load_machine(), secret, self._check_time)
                 return
             reason = engine.obstacle or "the plain interpreter is chosen"
-        except (OSError, QuarkparsecError) as error:
+        except Exception as error:  # noqa: BLE001 the sandboxes give the same answers
             reason = str(error)
         log.warning("all calls run in the slaves' sandboxes, which is slower: %s", reason)
 

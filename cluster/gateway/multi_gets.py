@@ -16,7 +16,7 @@ from typing import Final
 
 from cluster.gateway.root_tracker import RootTracker
 from cluster.gateway.slaves import Slaves
-from quarkparsec.errors import QuarkparsecError, Unavailable
+from quarkparsec.errors import Elsewhere, PrunedHistory, QuarkparsecError, Unavailable
 from quarkparsec.limits import LENT_AT_ONCE_MAX
 from quarkparsec.shard.calls.block_rows import Row
 from quarkparsec.types import ShardId
@@ -178,6 +178,8 @@ class MultiGets:
             request = MultiGet(shard_id, shard_count, epoch, keys)
             answer = await self._slaves.request_replica(shard_id, request, MultiGot)
             batch.values = dict(zip(keys, answer.values, strict=True))
+        except (Elsewhere, PrunedHistory):
+            pass  # the single queries retry, or raise an error of the right kind
         except QuarkparsecError as error:
             if isinstance(error, Unavailable) and not self._slaves.has_older_replica(shard_id):
                 batch.error = str(error)

@@ -13,7 +13,7 @@ from typing import Any, Final, TypeVar
 
 import msgspec
 
-from cluster.gateway.calls import Calls
+from cluster.gateway.calls import CallDispatcher
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.header import Header
@@ -57,7 +57,7 @@ class _Chain(StubNode):
         for store in router.cluster.stores.values():
             for number, header in enumerate(headers, 1):
                 store.write({epoch_key(ROOT, number): keccak(header)}, sync=False)
-        self._calls = Calls(router)  # type: ignore[arg-type]
+        self._calls = CallDispatcher(router)  # type: ignore[arg-type]
 
     async def request(self, query: ReadAccount) -> None:
         """An estimate asks whether its sender has code. No recorded sender has."""

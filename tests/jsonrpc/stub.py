@@ -46,6 +46,7 @@ from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.index.progress import IndexProgress
 from quarkparsec.shard.index.searching import search
 from quarkparsec.shard.index.steps import finish
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.shard.queries.blocks import BlockId, MinedTransaction
 from quarkparsec.shard.queries.query import Query, Result
 from quarkparsec.shard.queries.table import (
@@ -293,6 +294,18 @@ class StubNode:
 
     async def address(self, recipient: Recipient) -> Address:
         return Address(recipient, home_key(recipient))
+
+    async def shared(self, _name, make, **_):
+        return await make()
+
+    def is_on_its_way(self, _transaction_hash) -> bool:
+        return False
+
+    async def account(self, recipient, epoch):
+        return await self.request(ReadAccount(recipient, epoch))
+
+    async def pending_nonce(self, recipient, key=None):
+        return await self.request(ReadPendingNonce(recipient, key=key))
 
     async def call_together(
         self, client: str, requests: Sequence[CallMessage], epoch: Epoch

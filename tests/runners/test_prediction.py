@@ -9,14 +9,28 @@ from hypothesis import strategies as st
 from quarkparsec.chain.rows import row_of
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.prediction import predictor
-from quarkparsec.types import Recipient, home_key
+from quarkparsec.runners.prediction import Finder
+from quarkparsec.types import RECIPIENT_BYTES, Recipient, home_key
 from tests.shard.four_shards import contract_at
 
 ALICE, BOB, CAROL, DORA, EVE, FRED = (Recipient(bytes((each,)) * 20) for each in range(1, 7))
 TOKEN = contract_at(1)
 BALANCES, ALLOWANCES = 1, 2
 """The positions of the token's mappings."""
+
+
+def predictor(seen, keys, hashed):
+    """The keys that other calls will probably use, if the call `seen` has used `keys`."""
+    finder = Finder(seen, keys, hashed.values())
+    found = [
+        (finder.account(key[:RECIPIENT_BYTES]), finder.slot(key[RECIPIENT_BYTES:])) for key in keys
+    ]
+
+    def keys_of(other):
+        values = finder.formulas.values(other)
+        return [values[account] + values[slot] for account, slot in found]
+
+    return keys_of
 
 
 def word(value: int | bytes) -> bytes:

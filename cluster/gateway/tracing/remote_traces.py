@@ -13,7 +13,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from cluster.gateway.calls import Calls
+from cluster.gateway.calls import CallDispatcher
 from cluster.gateway.router import Router
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fees import burned_per_gas
@@ -39,7 +39,7 @@ class RemoteTraces:
     def __init__(
         self,
         router: Router,
-        calls: Calls,
+        calls: CallDispatcher,
         read_receipts: Callable[[Sequence[ReadReceipts]], Awaitable[Sequence[Sequence[Receipt]]]],
     ) -> None:
         self._read_receipts: Final = read_receipts

@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 import pytest
 
 from cluster.gateway import pending
-from cluster.gateway.calls import Calls
+from cluster.gateway.calls import CallDispatcher
 from cluster.gateway.cluster_node import ClusterNode
 from cluster.slave.calls import Calls
 from quarkparsec.chain.creation import create_address
@@ -71,14 +71,14 @@ def request(sender: Recipient, to: Recipient | None = PLACED, **fields: Any) -> 
 def play(
     folder: Path,
     alloc: Mapping[Recipient, dict[str, str]],
-    scene: Callable[[Calls], Awaitable[Response]],
+    scene: Callable[[CallDispatcher], Awaitable[Response]],
     **chain: str,
 ) -> Response:
     """Run a scene with the gateway of a new cluster."""
 
     async def on_stage() -> Response:
         async with running(make_identity(folder, alloc, **chain)) as (router, _):
-            return await scene(Calls(router))
+            return await scene(CallDispatcher(router))
 
     return run_steadily(on_stage())
 
@@ -90,7 +90,7 @@ def words(output: bytes) -> list[int]:
 def test_a_sender_spends_its_balance_wherever_it_lives(tmp_path: Path) -> None:
     """Alice's home is the contract's shard, and Carol's isn't."""
 
-    async def scene(calls: Calls) -> None:
+    async def scene(calls: CallDispatcher) -> None:
         for sender in (ALICE_AT, CAROL_AT):
             output = await calls.call(request(sender, value=Wei(5)), GENESIS)
             assert words(output) == [RICH - 5, 5, 5]
@@ -106,7 +106,7 @@ def test_a_sender_spends_its_balance_wherever_it_lives(tmp_path: Path) -> None:
 def test_a_sender_spends_the_balance_under_the_key_that_it_names(tmp_path: Path) -> None:
     user = Recipient(b"\x77" * 20)
 
-    async def scene(calls: Calls) -> None:
+    async def scene(calls: CallDispatcher) -> None:
         for key in (FAR_KEY, PLACED_KEY):
             named = request(user, value=Wei(5), key=key)
             if key == FAR_KEY:
@@ -120,7 +120,7 @@ def test_a_sender_spends_the_balance_under_the_key_that_it_names(tmp_path: Path)
 
 
 def test_an_estimate_crosses_shards(tmp_path: Path) -> None:
-    async def scene(calls: Calls) -> None:
+    async def scene(calls: CallDispatcher) -> None:
         fees: dict[str, Any] = {"max_fee_per_gas": Wei(2 * GWEI), "value": Wei(ETHER)}
         for sender, to in ((ALICE_AT, CAROL_AT), (CAROL_AT, ALICE_AT)):
             assert await calls.estimate_gas(request(sender, to, **fees), GENESIS) == 21_000
@@ -139,7 +139,7 @@ def test_an_estimate_crosses_shards(tmp_path: Path) -> None:
 def test_a_call_assumes_what_it_is_told_on_any_shard(tmp_path: Path) -> None:
     rich = Overrides((AccountOverride(NOBODY, balance=to_amount(7)),))
 
-    async def scene(calls: Calls) -> None:
+    async def scene(calls: CallDispatcher) -> None:
         paying = request(NOBODY, value=Wei(5), overrides=rich)
         assert words(await calls.call(paying, GENESIS)) == [2, 5, 5]
         assert await calls.estimate_gas(paying, GENESIS) > 21_000
@@ -152,7 +152,7 @@ def test_access_lists_and_simulations_run_in_sandboxes(tmp_path: Path) -> None:
         planned = tuple(SimulationCall(call, None, None) for call in calls)
         return Simulation((SimulationBlock(NO_OVERRIDES, planned),), False, False, "")
 
-    async def scene(calls: Calls) -> None:
+    async def scene(calls: CallDispatcher) -> None:
         found = await calls.list_accesses(request(NOBODY, CALLER), GENESIS)
         assert found.access_list == ((PLACED, ()),)
         paid = request(ALICE_AT, NOBODY, value=Wei(5))
@@ -171,7 +171,7 @@ def test_access_lists_and_simulations_run_in_sandboxes(tmp_path: Path) -> None:
 def test_an_estimate_has_the_timestamp_of_a_later_block(tmp_path: Path, genesis_time: str) -> None:
     """The contract has already stored this timestamp, and only pays for storing a new one."""
 
-    async def scene(calls: Calls) -> int:
+    async def scene(calls: CallDispatcher) -> int:
         return await calls.estimate_gas(request(CAROL_AT), GENESIS)
 
     notes_seconds = contract(assemble("TIMESTAMP 0 SSTORE"))
@@ -186,7 +186,7 @@ def test_a_creation_has_the_senders_nonce_and_sees_contracts_of_other_shards(
 ) -> None:
     says_where = assemble(f"{THERE} EXTCODESIZE ADDRESS {returning(2)}")
 
-    async def scene(calls: Calls) -> list[list[int]]:
+    async def scene(calls: CallDispatcher) -> list[list[int]]:
         creations = [
             request(CAROL_AT, None, data=says_where, access_list=accessed)
             for accessed in (((CAROL_AT, ()),), ((PLACED, ()),))
@@ -210,7 +210,7 @@ def test_a_contract_created_away_from_home_gets_the_balance_of_its_home_account(
     )
     created = create_address(CAROL_AT, nonce)
 
-    async def scene(calls: Calls) -> int:
+    async def scene(calls: CallDispatcher) -> int:
         creation = request(CAROL_AT, None, data=shows_money, access_list=((PLACED, ()),))
         assert await calls.estimate_gas(creation, GENESIS) > 53_000
         return int.from_bytes(await calls.call(creation, GENESIS), "big")
@@ -235,7 +235,7 @@ def test_a_revert_names_the_contract_that_the_contract_rule_has_hidden(
     caller = contract(assemble(f"0x55 EXTCODESIZE POP {look} 0 0 REVERT"), key)
     alloc = {PLACED: contract(b"\x00"), CALLER: caller}
 
-    async def scene(calls: Calls) -> ContractElsewhere | None:
+    async def scene(calls: CallDispatcher) -> ContractElsewhere | None:
         with pytest.raises(ExecutionReverted) as estimated:
             await calls.estimate_gas(request(ALICE_AT, CALLER), GENESIS)
         with pytest.raises(ExecutionReverted) as called:
@@ -262,7 +262,7 @@ def test_an_estimate_holds_in_this_second_and_the_next(tmp_path: Path, monkeypat
         async with running(identity) as (router, admission):
             await admit(admission, transfer(ALICE, CAROL))
             await until(lambda: router.root.head().number > 0)
-            calls, head = Calls(router), router.root.head()
+            calls, head = CallDispatcher(router), router.root.head()
 
             def estimate(after_s: int, **fields: Any) -> Awaitable[Gas]:
                 data = (head.header.timestamp + after_s).to_bytes(32, "big")
@@ -278,7 +278,7 @@ def test_an_estimate_holds_in_this_second_and_the_next(tmp_path: Path, monkeypat
 
 
 @pytest.mark.parametrize("is_other_away", [False, True])
-def test_another_slave_takes_calls_while_that_of_their_contract_is_busy(
+def test_the_shards_take_heavy_calls_in_turn_while_that_of_their_contract_is_busy(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, is_other_away: bool
 ) -> None:
     handle, shards = Calls.handle, []
@@ -289,15 +289,17 @@ def test_another_slave_takes_calls_while_that_of_their_contract_is_busy(
             raise Unavailable("too many calls are waiting")
         return await handle(calls, shard, query)
 
-    async def scene(calls: Calls) -> None:
-        sent = [request(ALICE_AT, value=Wei(each)) for each in range(OPEN_CALLS_MAX + 3)]
+    async def scene(calls: CallDispatcher) -> None:
+        sent = [request(ALICE_AT, value=Wei(each)) for each in range(OPEN_CALLS_MAX + 4)]
         await calls.call(sent[0], GENESIS)  # now the gateway knows where the contract is
         shards.clear()
         outputs = await asyncio.gather(*[calls.call(each, GENESIS) for each in sent])
         assert [words(each) for each in outputs] == [
             [RICH - each.value, each.value, each.value] for each in sent
         ]
-        assert Counter(shards) == {2: OPEN_CALLS_MAX + 3 * is_other_away, 3: 3}
+        # The contract's own shard has a turn, too, and takes what the others refuse.
+        own = OPEN_CALLS_MAX + 1 + 3 * is_other_away
+        assert Counter(shards) == {0: 1, 1: 1, 2: own, 3: 1}
         await calls.call(sent[0], GENESIS)
         assert shards[-1] == 2
 
@@ -314,13 +316,13 @@ def test_a_sandbox_follows_the_blocks_of_its_own_shard_and_of_another(tmp_path: 
             tmp_path, {PLACED: contract(code)}, heartbeat_ms=0, confirmations=0
         )
         async with running(identity) as (router, admission):
-            calls, node = Calls(router), ClusterNode(identity, router, admission, "0")
-            states, not_small = {}, request(CAROL_AT, access_list=((NOBODY, ()),))
+            calls, node = CallDispatcher(router), ClusterNode(identity, router, admission, "0")
+            states, listed = {}, request(CAROL_AT, access_list=((NOBODY, ()),))
             for nonce in range(4):
                 epoch = router.root.head().number
-                states[epoch] = [nonce, (await node.account_info(CAROL_AT, epoch)).balance]
+                states[epoch] = [nonce, (await node.account(CAROL_AT, epoch)).balance]
                 for each in reversed(states):
-                    assert words(await calls.call(not_small, each)) == states[each]
+                    assert words(await calls.call(listed, each)) == states[each]
                 sent = await admit(admission, typed(key=CAROL, nonce=nonce, to=PLACED, gas=99_000))
                 assert await node.committed(sent.transaction_hash, "", int(1_000 * PATIENCE_S))
 

@@ -55,14 +55,6 @@ def test_slower_slaves_are_asked_again_for_the_latest_epoch() -> None:
     assert search.step(Answered([TransactionResponse(MINED, 7, 7, 1)])) == Found(MINED)
 
 
-def test_the_shard_of_a_route_is_asked_next_and_only_once() -> None:
-    search, effect = begun(0, 2)
-    assert effect == AskSlaves(("slave-0",), 0)
-    routed = Answered([TransactionResponse(None, 7, 7, 1, routed_to=ShardKey(7))])
-    assert (search.step(routed), search.likely_shards[0]) == (AskSlaves(("slave-1",), 0), 3)
-    assert search.step(routed) == ALL
-
-
 def test_a_transaction_is_unknown_if_slaves_at_the_same_epoch_lack_it() -> None:
     search, _ = begun()
     assert search.step(Answered([nothing(7), nothing(7)])) == Nowhere()

@@ -10,7 +10,7 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.chain.transaction import Authorization
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.call_message import CallMessage
-from quarkparsec.runners.evm.call import CallResult, GasTooLow, call, call_each
+from quarkparsec.runners.evm.call import CallResult, GasTooLow, call
 from quarkparsec.runners.evm.faults import EXECUTION_REVERTED
 from quarkparsec.runners.evm.world import OutOfTime
 from quarkparsec.runners.validity import InsufficientFunds
@@ -140,26 +140,3 @@ def test_a_call_with_authorizations_is_refused_under_cancun() -> None:
     stage = Scene(fork="cancun")
     with pytest.raises(Rejected, match="transaction type not supported"):
         run(stage, authorizations=(Authorization(0, CONTRACT, 0, 0, 1, 1),))
-
-
-def test_calls_in_a_row_have_the_results_that_each_has_alone() -> None:
-    """Each reads a cold slot by its data, and leaves a word, a log, a contract and a transient word behind."""
-    read = "0 CALLDATALOAD SLOAD 0 SLOAD 0 TLOAD 0 0 0 CREATE"
-    stage = scene(f"{read} 7 0 SSTORE 1 0 TSTORE 0 0 LOG0 GAS {returning(5)}")
-    first = CallMessage(SENDER, CONTRACT, Gas(1_000_000), frame_key=KEY)
-    calls = [first._replace(data=bytes([number])) for number in (1, 2, 1, 0)]
-    calls += [first._replace(sender=POOR), first._replace(access_list=((CONTRACT, (bytes(32),)),))]
-    block = stage.block._replace(base_fee=0)
-    alone = [call(stage.journal, each, block, never) for each in calls]
-    assert list(call_each(stage.journal, calls, block, never)) == alone
-    assert [each.error for each in alone] == [None] * len(calls)
-    assert stage.working.changes() == {}
-
-
-def test_each_call_in_a_row_needs_the_gas_for_its_own_data() -> None:
-    stage, first = scene("STOP"), CallMessage(SENDER, CONTRACT, Gas(21_000), frame_key=KEY)
-    results = call_each(stage.journal, [first, first._replace(data=b"\1")], stage.block, never)
-    assert next(results).error is None
-    with pytest.raises(GasTooLow):
-        next(results)
-    assert stage.journal.undo == []

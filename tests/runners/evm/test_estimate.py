@@ -10,7 +10,7 @@ import pytest
 from quarkparsec.errors import Rejected
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.runners.evm import estimate as estimating
-from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, estimate_gas
+from quarkparsec.runners.evm.estimate import TOLERANCE, AlwaysFails, JournalTrials, estimate_gas
 from quarkparsec.runners.lua import PREFIX
 from quarkparsec.types import Gas, Recipient, Wei
 from tests.runners.assembler import assemble, deploying, returning
@@ -36,7 +36,7 @@ def never() -> bool:
 
 def estimate(stage: Scene, to: Recipient | None = CONTRACT, **fields: Any) -> Gas:
     wanted = CallMessage(SENDER, to, Gas(0), frame_key=KEY)._replace(**fields)
-    return estimate_gas(stage.journal, wanted, [stage.block], CAP, never)
+    return estimate_gas(JournalTrials(stage.journal, wanted, never), wanted, [stage.block], CAP)
 
 
 def scene(program: str) -> Scene:
@@ -95,9 +95,14 @@ def test_an_estimate_for_several_blocks_is_that_of_the_dearest(times) -> None:
     wanted = CallMessage(SENDER, CONTRACT, Gas(0), frame_key=KEY)
     blocks = [stage.block._replace(timestamp=each) for each in times]
     cheap, dear = sorted(
-        estimate_gas(stage.journal, wanted, [each], CAP, never) for each in blocks
+        estimate_gas(JournalTrials(stage.journal, wanted, never), wanted, [each], CAP)
+        for each in blocks
     )
-    assert estimate_gas(stage.journal, wanted, blocks, CAP, never) == dear > cheap + 15_000
+    assert (
+        estimate_gas(JournalTrials(stage.journal, wanted, never), wanted, blocks, CAP)
+        == dear
+        > cheap + 15_000
+    )
 
 
 @pytest.mark.parametrize(("left", "runs"), [(3_500, 6), (300_000, 13)])
@@ -239,7 +244,10 @@ def test_a_caught_call_that_only_another_block_makes_is_covered() -> None:
     stage = behind_proxies(1, calling(WORKER), only_if("TIMESTAMP", WRITES))
     wanted = CallMessage(SENDER, CONTRACT, Gas(0), frame_key=KEY)
     blocks = [stage.block._replace(timestamp=0), stage.block]
-    stage.execute(CONTRACT, gas_limit=estimate_gas(stage.journal, wanted, blocks, CAP, never))
+    stage.execute(
+        CONTRACT,
+        gas_limit=estimate_gas(JournalTrials(stage.journal, wanted, never), wanted, blocks, CAP),
+    )
     assert stage.slot(WORKER, 29) == 9
 
 

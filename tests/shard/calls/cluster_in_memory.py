@@ -1,4 +1,4 @@
-"""A cluster whose databases are in memory. It answers calls as slaves and their sandboxes do."""
+"""A cluster whose databases are in memory. It answers calls as a gateway and the sandboxes do."""
 
 from __future__ import annotations
 
@@ -8,28 +8,33 @@ from typing import Any, Final
 import msgspec
 import orjson
 
+from cluster.runtime.engine import load_machine
 from cluster.slave import sandbox
 from quarkparsec.chain.genesis import Genesis, parse_genesis
-from quarkparsec.errors import QuarkparsecError
+from quarkparsec.errors import Rejected
 from quarkparsec.primitives.store import MemoryStore, Store
+from quarkparsec.runners.call_message import decode_call
+from quarkparsec.runners.evm.native.table import SEED_BYTES
 from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.blocks.store import BlockStore
+from quarkparsec.shard.calls.block_rows import ROOT_CHAIN, BlockRows, Lasting
 from quarkparsec.shard.calls.cluster_state import ClusterState
 from quarkparsec.shard.calls.dispatch import CallQuery
+from quarkparsec.shard.calls.light_calls import LightCalls
 from quarkparsec.shard.calls.messages import (
-    AskShards,
     Get,
     SandboxResponse,
     Scan,
-    ShardAnswers,
     Value,
     parameters_of,
 )
 from quarkparsec.shard.calls.reconnaissance import StartTimer, answer_in_sandbox
 from quarkparsec.shard.calls.remote_reader import reader_of, request_for
-from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
+from quarkparsec.shard.queries.multi_get import multi_get
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.shard.queries.table import decode_query, encode_response, read_response
+from quarkparsec.state.tables import decode_epoch
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey, home_key
 from quarkparsec.wire.envelope import to_failure
 from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
@@ -39,11 +44,13 @@ from quarkparsec.wire.queries import (
     CallResponse,
     EstimateGas,
     ListAccesses,
+    MultiGet,
     QueryRequest,
     ReadOnlyCall,
     Response,
     UnsignedCall,
 )
+from quarkparsec.wire.simulation import Simulate
 from tests.cluster.devnet import DEVNET
 
 GAS: Final = 3_000_000
@@ -75,6 +82,12 @@ def message(
     return msgspec.structs.replace(plain, **fields)
 
 
+def comparable(query, answer):
+    """An answer without the gas of a call that has succeeded, which no client sees."""
+    has_succeeded = isinstance(query, ReadOnlyCall) and getattr(answer, "error", None) == ""
+    return msgspec.structs.replace(answer, gas_used=0) if has_succeeded else answer
+
+
 class ClusterInMemory:
     """All shards after some epoch."""
 
@@ -82,15 +95,19 @@ class ClusterInMemory:
         self._genesis: Final = genesis
         self.stores: Final = stores
         self._epoch: Final = Epoch(epoch)
-        self.cache = RowCache()
+        self.kept = KeptRows()
         self.asked = 0
         """How many queries calls have sent to other shards."""
         self.start_timer: StartTimer = lambda _: lambda: False
+        self.gateway_is_late = lambda: False
+        self.fetches = []
+        """The rows of each round in which the gateway has fetched any."""
+        self.start_gateway()
 
     def state(self, shard_id: int, *named: Address) -> ClusterState:
         """What a call sees that runs in this shard."""
         snapshot = self.stores[ShardId(shard_id)].snapshot()
-        reader = StateReader(snapshot, self.ask, self.cache, len(self.stores), self._epoch)
+        reader = StateReader(snapshot, self.ask, self.kept, len(self.stores), self._epoch)
         return ClusterState(reader, named)
 
     def handle(
@@ -115,15 +132,44 @@ class ClusterInMemory:
         """Answer a query as the sandbox of its shard does."""
         snapshot = self.stores[ShardId(query.shard_id)].snapshot()
         task = sandbox._task(query, snapshot)
-        reader = reader_of(task, self.cache, lambda asked: self._reply(snapshot, asked))
+        reader = reader_of(task, self.kept, lambda asked: self._reply(snapshot, asked))
         return answer_in_sandbox(parameters_of(self._genesis), reader, query, self.start_timer)
 
-    def on_loop(self, calls, query: ReadOnlyCall, out_of_time=lambda: False):
-        """Answer a query as the small calls of its slave do; None if it needs a sandbox."""
-        lent, snapshot = {}, self.stores[query.shard_id]
-        while isinstance(answer := calls.answer(snapshot, query, lent, out_of_time), list):
-            lent |= {request: self._pass_on(request) for request in answer}
-        return answer
+    def start_gateway(self):
+        """Forget all that the gateway has fetched."""
+        self._lasting, self._rows, self._light = Lasting(), {}, None
+
+    def in_gateway(self, query):
+        """Answer a query as a gateway does: with its response or its failure. Raises TooHeavy."""
+        self._light = self._light or LightCalls(
+            parameters_of(self._genesis),
+            load_machine(),
+            bytes(range(SEED_BYTES)),
+            lambda: self.gateway_is_late(),  # noqa: PLW0108 - tests replace it
+        )
+        at = query.environment.epoch, len(self.stores)
+        rows = self._rows.setdefault(at, BlockRows(*at, self._lasting))
+        setting, call = self._light.setting(rows, query.environment), query
+        if not isinstance(query, Simulate):
+            call = decode_call(query.call)._replace(overrides=query.overrides)
+        while isinstance(answer := self._light.attempt(setting, type(query), call), list):
+            self.fetches.append(answer)
+            rows.store({row: self._fetch(row, *at) for row in answer})
+        return comparable(query, answer)
+
+    def as_in_gateway(self, query):
+        """Answer a query as a sandbox does, in the form of `in_gateway`."""
+        try:
+            return comparable(query, self.request(query))
+        except Rejected as error:
+            return to_failure(error)
+
+    def _fetch(self, row, epoch, shard_count):
+        shard_id, key = row
+        if shard_id == ROOT_CHAIN:
+            return BlockStore(self.stores[0]).root_hash(decode_epoch(key))
+        shard = Shard(self._genesis, shard_id, None, self.stores[shard_id], shard_count)
+        return multi_get(shard, MultiGet(shard_id, shard_count, epoch, [key]), None).values[0]
 
     def _execute(
         self,
@@ -152,15 +198,7 @@ class ClusterInMemory:
             return Value(snapshot.get(asked.key))
         if isinstance(asked, Scan):
             return sandbox._scan(snapshot, asked)
-        if isinstance(asked, AskShards):
-            return ShardAnswers([self._pass_on(request) for request in asked.requests])
         return self._answer_query(asked)
-
-    def _pass_on(self, request: QueryRequest) -> Any:
-        try:
-            return self._reply(None, request)
-        except QuarkparsecError as error:
-            return to_failure(error)
 
     def _answer_query(self, asked: object) -> Response:
         assert isinstance(asked, QueryRequest)

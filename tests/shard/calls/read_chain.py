@@ -3,12 +3,9 @@
 import random
 from collections import Counter
 from functools import cache
-from types import SimpleNamespace
 
 import pytest
-from msgspec.structs import replace
 
-from cluster.gateway import read_cache
 from cluster.gateway.calls import environment_of
 from quarkparsec.chain.creation import create2_address
 from quarkparsec.development.chain import DevChain
@@ -16,21 +13,18 @@ from quarkparsec.development.reading import Reading
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.topology import SlavePlace
-from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.calls import (
+    block_rows,
     execution,
+    light_calls,
     reconnaissance,
-    row_cache,
     simulation,
-    small_calls,
     state_reader,
 )
 from quarkparsec.shard.calls.dispatch import run_query
 from quarkparsec.shard.calls.messages import parameters_of
-from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.state_reader import StateReader
-from quarkparsec.shard.queries import shard
-from quarkparsec.shard.queries.accounts import Lend, LendMany, ReadWords, info_of
+from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
+from quarkparsec.shard.queries.accounts import Lend, LendMany
 from quarkparsec.shard.queries.table import decode_query
 from quarkparsec.state.copies import account_of
 from quarkparsec.state.resolving import resolve
@@ -43,16 +37,20 @@ from quarkparsec.wire.queries import (
     EstimateGas,
     ListAccesses,
     ReadOnlyCall,
-    SimpleCall,
     Submission,
 )
 from quarkparsec.wire.simulation import PlannedBlock, PlannedCall, Simulate
 from quarkparsec.wire.traces import PastBlock, TraceCall, TraceOptions, TraceTransactions
-from tests.cluster.steady_loop import run_steadily
 from tests.development.disks import Disks
 from tests.runners.assembler import assemble, returning
 from tests.serializability.violation import require
-from tests.shard.calls.cluster_in_memory import GAS, ClusterInMemory, genesis_with, message
+from tests.shard.calls.cluster_in_memory import (
+    GAS,
+    ClusterInMemory,
+    comparable,
+    genesis_with,
+    message,
+)
 from tests.simulation.wallet import Wallet
 
 CLOCK_MS = 2 * 10**12
@@ -70,13 +68,13 @@ STEPS = (
     "revert",
 )
 LIMITS = {
-    (row_cache, "KNOWN_ROWS_MAX"): (2, 16),
-    (row_cache, "CODE_CACHE_MAX"): (2,),
+    (block_rows, "KNOWN_ROWS_MAX"): (2, 16),
+    (state_reader, "KNOWN_ROWS_MAX"): (2, 16),
+    (state_reader, "CODE_CACHE_MAX"): (2,),
     (state_reader, "LENT_AT_ONCE_MAX"): (1, 3),
     (state_reader, "PREFETCHED_CODE_BYTES_MAX"): (1,),
     (reconnaissance, "PREFETCHED_ENTRIES_MAX"): (5,),
-    (shard, "CHANGED_BLOCKS_MAX"): (0, 1),
-    (read_cache, "KNOWN_RESPONSES_MAX"): (2,),
+    (light_calls, "SETTINGS_MAX"): (2,),
 }
 """The tiny values that odd seeds give to some of the limits."""
 PRESTATE = TraceOptions("prestateTracer")
@@ -159,7 +157,7 @@ class Uncached:
 
 
 class ReadChain(ClusterInMemory):
-    """A development chain, whose databases are also read by a slave, its sandbox and a gateway."""
+    """A development chain, whose databases are also read by a sandbox and a gateway."""
 
     def __init__(self, seed):
         self.dice, self.losses = random.Random(seed), random.Random(f"losses {seed}")
@@ -172,8 +170,7 @@ class ReadChain(ClusterInMemory):
         self.reading = Reading(self.chain, self.start_timer, lambda _: None)
         self.salts = self.dice.sample(range(len(CHILDREN)), len(CHILDREN))
         self.compared = Counter()
-        self._start_slave()
-        self._start_gateway()
+        self._start_processes()
 
     def play(self):
         """Take all steps in some order, and read after each. Raises Violation."""
@@ -215,13 +212,13 @@ class ReadChain(ClusterInMemory):
         self.replicas.clear()
 
     def revert(self):
-        """Another block takes the place of one that was read. No slave outlives that, so they start anew."""
+        """Another block takes the place of one that was read. No process outlives that, so they start anew."""
         snapshot = self.chain.apply(CLOCK_MS, wire.TakeSnapshot())
         self._send(FIRST, data=arguments(0, 8), value=1)
         self.read()
         self.chain.apply(CLOCK_MS, wire.Rewind(snapshot))
         del self.blocks[self.chain.head.number + 1 :]
-        self._start_slave()
+        self._start_processes()
         self._send(FIRST, data=arguments(0, 16), value=2)
 
     def account_now(self, recipient):
@@ -245,13 +242,11 @@ class ReadChain(ClusterInMemory):
             # Each shard answers from any replica that has reached the block.
             reached = [stores for number, stores in self.replicas.items() if number >= epoch]
             self.stores.update(enumerate(map(dice.choice, zip(*reached, strict=True))))
-            for way in dice.sample([self._batch, self._wide, self._small], 3):
+            for way in dice.sample([self._wide, self._direct], 2):
                 way(epoch)
         self._replay(dice.choice((head, old)))
         query = self._query(head, FIRST, arguments(0))
         self._compare("a development chain", query, self.reading.answer(CLOCK_MS, query))
-        run_steadily(self._through_gateway(head))
-        run_steadily(self._through_gateway(old))
 
     def request(self, query):
         """The answer of the sandbox, or its refusal."""
@@ -261,20 +256,9 @@ class ReadChain(ClusterInMemory):
             return error
 
     def _answer_query(self, asked):
-        if (
-            isinstance(decode_query(asked.query), LendMany | ReadWords)
-            and self.losses.random() < 0.2
-        ):
+        if isinstance(decode_query(asked.query), LendMany) and self.losses.random() < 0.2:
             raise Unavailable("what should be fetched ahead is lost")
         return super()._answer_query(asked)
-
-    def _batch(self, epoch):
-        others = [
-            (SimpleCall(USERS[1].recipient, LENS, GAS, arguments(each, 0)), home_key(LENS))
-            for each in WATCHED[2:]
-        ]
-        query = replace(self._query(epoch, LENS, arguments(FIRST, 0)), others=others)
-        self._compare("a batch", query, self.request(query))
 
     def _wide(self, epoch):
         pairs = [
@@ -297,13 +281,14 @@ class ReadChain(ClusterInMemory):
             ]
         )
         self._compare(f"a sandbox's {type(query).__name__}", query, self.request(query))
+        if not isinstance(query, TraceCall):
+            self._compare(f"a gateway's {type(query).__name__}", query, self.in_gateway(query))
 
-    def _small(self, epoch):
-        for to in self.dice.sample(WATCHED, 3):
-            shard_id = self._key(to) % len(self.stores)
-            query = replace(self._query(epoch, to, arguments(0)), shard_id=shard_id)
-            if (answer := self.on_loop(self.small, query)) is not None:
-                self._compare("a small call", query, answer)
+    def _direct(self, epoch):
+        for to in self.dice.sample(WATCHED, 4):
+            query = self._query(epoch, to, arguments(0))
+            self._compare("a gateway's ordinary call", query, self.in_gateway(query))
+            self._compare("a sandbox's ordinary call", query, self.request(query))
 
     def _replay(self, epoch):
         block = self.blocks[epoch]
@@ -312,17 +297,6 @@ class ReadChain(ClusterInMemory):
             for each in block.participants:
                 query = TraceTransactions(each, len(self.stores), past, None, PRESTATE, "")
                 self._compare("a block's trace", query, self.request(query))
-
-    async def _through_gateway(self, epoch):
-        state = Uncached(self.chain.databases.stores, epoch)
-        found = [await self.accounts.account_info(each, epoch) for each in WATCHED]
-        require(
-            found == [info_of(state.account(each)) for each in WATCHED],
-            "a gateway's balances differ",
-        )
-        call = CallMessage(USERS[1].recipient, FIRST, GAS, data=arguments(0))
-        output = int.from_bytes(await self.calls.call(call, epoch))
-        require(output == state.storage(FIRST, bytes(32)) + 100, "a gateway's output differs")
 
     def _query(self, epoch, to, data):
         call = message(self.dice.choice(USERS).recipient, to, self._key(to), data=data)
@@ -333,48 +307,26 @@ class ReadChain(ClusterInMemory):
 
     def _compare(self, way, query, answer):
         stores, epoch = self.chain.databases.stores, query.environment.epoch
-        nothing = SimpleNamespace(
-            get=lambda *_: None, put=lambda *_: None, use_shards=lambda _: None
-        )
-        nothing.codes = nothing
         with pytest.MonkeyPatch.context() as patch:
             for module in execution, simulation:
                 patch.setattr(module, "state_of", lambda *_: Uncached(stores, epoch))
-            reader = StateReader(stores[query.shard_id], self.ask, nothing, len(stores), epoch)
+            reader = StateReader(stores[query.shard_id], self.ask, KeptRows(), len(stores), epoch)
             right = run_query(self.parameters, reader, query, lambda: False)
+        answer, right = comparable(query, answer), comparable(query, right)
         require(answer == right, f"{way} differs at block {epoch}: {answer}, not {right}")
         self.compared[way] += 1
 
-    def _start_slave(self):
-        self.cache, self.small = RowCache(), small_calls.SmallCalls(self.parameters)
+    def _start_processes(self):
+        self.kept = KeptRows()
+        self.start_gateway()
         self.replicas = {}
         """Copies of all databases, by the last block that they have."""
-
-    def _start_gateway(self):
-        async def request_replica(_shard_id, query, _kind):
-            return self._answer_query(query)
-
-        async def locate(recipients):
-            return {each: (self._key(each), 0) for each in recipients}
-
-        async def call(request, epoch):
-            return self.request(self._query(epoch, request.to, request.data)).output
-
-        router = SimpleNamespace(
-            genesis=self._genesis,
-            root=SimpleNamespace(head=lambda: self.chain.head),
-            slaves=SimpleNamespace(request_replica=request_replica),
-            locate=locate,
-        )
-        self.accounts = read_cache.AccountCache(router, None)
-        self.calls = read_cache.CallCache(router, SimpleNamespace(call=call))
 
 
 def play(seed):
     """Play a chain under the limits of its seed, and return it. Raises Violation."""
     dice = random.Random(f"limits {seed}")
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(small_calls, "SKIPPED_CALLS", 0)
         patch.setattr(reconnaissance, "SINGLE_QUERIES_MAX", seed % 3)
         for limit in dice.sample(list(LIMITS), 5 * (seed % 2)):
             patch.setattr(*limit, dice.choice(LIMITS[limit]))

@@ -12,7 +12,6 @@ from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import (
     LENT_AT_ONCE_MAX,
     RECONNAISSANCE_RUNS_MAX,
-    SHARED_CALLS_MS,
     SINGLE_QUERIES_MAX,
 )
 from quarkparsec.operator_limits import DEFAULT_LIMITS
@@ -116,27 +115,26 @@ def test_what_was_fetched_is_cached_for_the_next_call() -> None:
 
 
 def test_a_call_that_reads_little_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs = spy(monkeypatch, dispatch, "estimate")
+    runs = spy(monkeypatch, dispatch, "answer_call")
     Cluster(summing("SLOAD", SINGLE_QUERIES_MAX - 1)).answer(EstimateGas)
     assert len(runs) == 1
 
 
 def test_a_call_that_reads_300_balances_runs_twice(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs = spy(monkeypatch, dispatch, "run_calls")
+    runs = spy(monkeypatch, dispatch, "answer_call")
     assert Cluster(summing(f"{FIRST} ADD BALANCE", 300)).number() == 300
     assert len(runs) == 2
 
 
-def test_calls_that_share_a_message_get_one_short_time() -> None:
-    cluster, timers = Cluster(summing("SLOAD", 20)), []
-    cluster.start_timer = lambda time_ms: timers.append(time_ms) or (lambda: False)
-    assert cluster.answer(partial(ReadOnlyCall, others=[])).outcomes == [(230).to_bytes(32)]
-    assert timers == [SHARED_CALLS_MS]
+def test_calls_that_an_earlier_release_sends_in_one_message_are_all_sent_back() -> None:
+    cluster = Cluster(summing("SLOAD", 20))
+    assert cluster.answer(partial(ReadOnlyCall, others=[])).outcomes == [None]
+    assert cluster.asked == 0
 
 
 @pytest.mark.slow
 def test_a_chain_of_reads_takes_a_fixed_number_of_runs(monkeypatch: pytest.MonkeyPatch) -> None:
-    runs, cluster = spy(monkeypatch, dispatch, "run_calls"), Cluster(chain(WORDS))
+    runs, cluster = spy(monkeypatch, dispatch, "answer_call"), Cluster(chain(WORDS))
     assert cluster.number() == WORDS + 1
     assert len(runs) == RECONNAISSANCE_RUNS_MAX + 2
     assert cluster.asked <= WORDS + 1

@@ -2,15 +2,12 @@
 
 import pytest
 
-from cluster.gateway.read_cache import CallCache, _Versions
 from quarkparsec.development import reading
-from quarkparsec.primitives.cache import Cache
-from quarkparsec.shard.calls import batch
-from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.runners.evm.native.trials import TrialRunner
+from quarkparsec.shard.calls.block_rows import BlockRows
+from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
 from quarkparsec.state.account import Spread
 from quarkparsec.state.tables import ACCOUNT, STORAGE
-from quarkparsec.types import home_key
 from tests.plants import Symptom, expect
 from tests.settings import IS_QUICK
 from tests.shard.calls.read_chain import CHILDREN, USERS, play
@@ -21,43 +18,44 @@ QUICK_SEEDS = 2
 @pytest.mark.parametrize("seed", range(QUICK_SEEDS if IS_QUICK else 16))
 def test_every_way_of_reading_agrees_with_an_uncached_run(seed):
     chain = play(seed)
-    assert {"a batch", "a small call", "a block's trace"} < chain.compared.keys()
+    assert {"a gateway's ordinary call", "a block's trace"} < chain.compared.keys()
     created = [each for each in map(chain.account_now, CHILDREN) if each and each.has_code]
     assert sorted(each.spread is Spread.STORAGE for each in created) == [False, False, True]
     assert any(chain.account_now(each.recipient).has_code for each in USERS)
 
 
-def the_home_vouches_for_a_word_of_an_absent_account(patch):
-    """A batch fetches the word from the home, and that row serves when the account has appeared elsewhere."""
-    fetch_words, word = batch._prefetch_words, StateReader.word
+def a_sandbox_keeps_rows_over_a_block(patch):
+    class OfAnyBlock(dict):
+        def get(self, key):
+            return super().get(key[0])
 
-    def also_of_absent_accounts(reader, keys):
-        for recipient, slot in ((key[:20], key[20:]) for key in keys):
-            if reader.entry(recipient, home_key(recipient)) is None:
-                word(reader, recipient, home_key(recipient), slot)
-        fetch_words(reader, keys)
+        def put(self, key, value):
+            self[key[0]] = value
 
-    def from_any_shard(reader, recipient, key, slot):
-        row = home_key(recipient) % reader.place.shard_count, STORAGE + recipient + slot
-        return (
-            reader.rows[row]
-            if reader._load_cached(row, key)
-            else word(reader, recipient, key, slot)
-        )
-
-    patch.setattr(batch, "_prefetch_words", also_of_absent_accounts)
-    patch.setattr(StateReader, "word", from_any_shard)
-
-
-def an_old_value_is_put_into_the_cache(patch):
-    patch.setattr(RowCache, "put", lambda cache, row, *cached: cache._rows.put(row, cached))
-
-
-def a_new_value_serves_an_old_block(patch):
-    get = RowCache.get
+    start = KeptRows.__init__
     patch.setattr(
-        RowCache, "get", lambda cache, row, *rest: get(cache, row, *rest) or cache._rows.get(row)
+        KeptRows, "__init__", lambda kept: start(kept) or vars(kept).update(rows=OfAnyBlock())
     )
+
+
+def a_gateway_keeps_rows_over_a_block(patch):
+    start = BlockRows.__init__
+
+    def with_earlier_rows(rows, epoch, shard_count, lasting):
+        start(rows, epoch, shard_count, lasting)
+        rows.rows.update(lasting.guesses)
+
+    patch.setattr(BlockRows, "__init__", with_earlier_rows)
+
+
+def a_host_keeps_words_over_a_block(patch):
+    begin = TrialRunner.begin
+
+    def without_forgetting(runner, state, *rest):
+        runner._flusher.version = state
+        begin(runner, state, *rest)
+
+    patch.setattr(TrialRunner, "begin", without_forgetting)
 
 
 def caching_stand_ins(patch, table, value):
@@ -65,7 +63,7 @@ def caching_stand_ins(patch, table, value):
 
     def and_cached(reader, row, key):
         if (stands_in := is_put_off(reader, row, key)) and row[1].startswith(table):
-            reader.cache.put(row, reader.epoch, value)
+            reader.kept.rows.put((row, reader.epoch, reader.place.shard_count), (value,))
         return stands_in
 
     patch.setattr(StateReader, "_try_defer", and_cached)
@@ -79,40 +77,20 @@ def a_stand_in_is_cached_as_a_word(patch):
     caching_stand_ins(patch, STORAGE, 0)
 
 
-def a_shard_that_names_no_changes_has_none(patch):
-    drop = RowCache.drop
-    patch.setattr(
-        RowCache,
-        "drop",
-        lambda cache, shard, changed, until: drop(cache, shard, changed or (), until),
-    )
+def a_development_chain_keeps_its_rows(patch):
+    kept = KeptRows()
+    patch.setattr(reading, "KeptRows", lambda: kept)
 
 
-def a_development_chain_keeps_its_cache(patch):
-    kept = RowCache()
-    patch.setattr(reading, "RowCache", lambda _: kept)
-
-
-def a_gateway_keeps_outputs_by_the_number_of_their_block(patch):
-    kept = {}
-    patch.setattr(CallCache, "_outputs_after", lambda *name: kept.setdefault(name, Cache(99)))
-
-
-def a_gateway_keeps_balances_over_a_block(patch):
-    patch.setattr(_Versions, "__missing__", lambda *_: 0)
-
-
-WRONG_CALL = Symptom("^a (batch|small call|sandbox's .*|block's trace|gateway's output) differs")
+IN_A_SANDBOX = Symptom("^a (sandbox's .*|block's trace) differs")
+IN_A_GATEWAY = Symptom("^a gateway's .* differs")
 PLANTS = {
-    the_home_vouches_for_a_word_of_an_absent_account: WRONG_CALL,
-    an_old_value_is_put_into_the_cache: WRONG_CALL,
-    a_new_value_serves_an_old_block: WRONG_CALL,
-    a_stand_in_is_cached_as_an_account: WRONG_CALL,
-    a_stand_in_is_cached_as_a_word: WRONG_CALL,
-    a_shard_that_names_no_changes_has_none: WRONG_CALL,
-    a_development_chain_keeps_its_cache: Symptom("a development chain differs"),
-    a_gateway_keeps_outputs_by_the_number_of_their_block: Symptom("a gateway's output differs"),
-    a_gateway_keeps_balances_over_a_block: Symptom("a gateway's balances differ"),
+    a_sandbox_keeps_rows_over_a_block: IN_A_SANDBOX,
+    a_stand_in_is_cached_as_an_account: IN_A_SANDBOX,
+    a_stand_in_is_cached_as_a_word: IN_A_SANDBOX,
+    a_gateway_keeps_rows_over_a_block: IN_A_GATEWAY,
+    a_host_keeps_words_over_a_block: IN_A_GATEWAY,
+    a_development_chain_keeps_its_rows: Symptom("a development chain differs"),
 }
 
 

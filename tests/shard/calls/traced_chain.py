@@ -12,8 +12,7 @@ from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.calls.messages import ChainParameters
-from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
 from quarkparsec.shard.calls.tips import unpaid_tips
 from quarkparsec.shard.calls.tracing import trace_transactions
 from quarkparsec.shard.queries.shard import Shard
@@ -57,7 +56,7 @@ class TracedChain:
             address.recipient: AccountContents(entry.nonce, entry.balance, entry.code)
             for address, entry in entries.items()
         }
-        self._cache = RowCache()
+        self._cache = KeptRows()
         self.shard_counts = {}
         """By block number."""
 

@@ -22,8 +22,7 @@ from quarkparsec.shard.calls.dispatch import run_query
 from quarkparsec.shard.calls.execution import EVERYWHERE, block_of
 from quarkparsec.shard.calls.messages import environment_in, parameters_of
 from quarkparsec.shard.calls.remote_reader import request_for
-from quarkparsec.shard.calls.row_cache import RowCache
-from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
 from quarkparsec.shard.calls.tracers.table import tracer_for
 from quarkparsec.shard.calls.tracers.tracer import Coinbase, Traced, TracedState
 from quarkparsec.shard.calls.tracing import run_traced
@@ -45,7 +44,7 @@ class Gateway:
 
     def __init__(self, cluster):
         self._cluster, self._count = cluster, len(cluster.shards)
-        self._parameters, self._cache = parameters_of(cluster.genesis), RowCache()
+        self._parameters, self._cache = parameters_of(cluster.genesis), KeptRows()
         router = SimpleNamespace(
             limits=DEFAULT_LIMITS,
             request=_awaitable(self._answer_at_home),
@@ -169,7 +168,9 @@ class PlainChain:
     def _context(self, block, parent):
         disk = self._cluster.disks[block.participants[0]]
         environment = environment_in(BlockStore(disk).block(block.number), parent.shard_count)
-        return block_of(parameters_of(self._cluster.genesis), disk, environment)
+        return block_of(
+            parameters_of(self._cluster.genesis), BlockStore(disk).root_hash, environment
+        )
 
     def _check_storage(self, block, index, name):
         contract = self._contracts[index % len(self._contracts)]
