@@ -65,6 +65,13 @@ optional_name_option = click.option(
     "--name", help="Name of this process in the configuration, if that has several of its kind."
 )
 
+separate_gateway_option = click.option(
+    "--separate-gateway",
+    "has_separate_gateway",
+    is_flag=True,
+    help="Run a single master's gateway as a process of its own, as the launcher does. Give it to both processes.",
+)
+
 
 @click.group()
 def main() -> None:
@@ -76,11 +83,15 @@ def main() -> None:
 @log_options
 @optional_name_option
 @click.option("--in-memory", is_flag=True, help="Keep a development chain in memory alone.")
-def master(config: Path, logs: LogOptions, name: str | None, in_memory: bool) -> None:
-    """Coordinate the epochs. A single master also serves JSON-RPC."""
+@separate_gateway_option
+def master(
+    config: Path, logs: LogOptions, name: str | None, in_memory: bool, has_separate_gateway: bool
+) -> None:
+    """Coordinate the epochs. Without --separate-gateway, a single master also serves JSON-RPC."""
     from cluster.master.process import run_master
 
     async def work(identity: Identity, name: str, stop: asyncio.Event) -> None:
+        identity = identity._replace(has_separate_gateway=has_separate_gateway)
         if identity.genesis.development:
             from cluster.development.process import run_chain
 
@@ -121,14 +132,23 @@ def slave(config: Path, logs: LogOptions, name: str) -> None:
 @optional_name_option
 @click.option("--host", help="Run a further gateway with the same rules, on this address.")
 @click.option("--port", type=click.IntRange(1, 65_535), help="Likewise, on this port.")
+@separate_gateway_option
 def gateway(
-    config: Path, logs: LogOptions, name: str | None, host: str | None, port: int | None
+    config: Path,
+    logs: LogOptions,
+    name: str | None,
+    host: str | None,
+    port: int | None,
+    has_separate_gateway: bool,
 ) -> None:
     """Serve JSON-RPC. A cluster can have any number of gateways."""
     from cluster.gateway.process import run_gateway
 
-    name = name or _only_name(config, logs, "gateway")
-    _run(config, logs, name, partial(run_gateway, host=host, port=port), lock=None)
+    async def work(identity: Identity, name: str, stop: asyncio.Event) -> None:
+        identity = identity._replace(has_separate_gateway=has_separate_gateway)
+        await run_gateway(identity, name, stop, host, port)
+
+    _run(config, logs, name or _only_name(config, logs, "gateway"), work, lock=None)
 
 
 @main.command()

@@ -14,6 +14,7 @@ from cluster.bus.credentials import Credentials, PresentSecrets
 from cluster.configuration.cluster_file import (
     CONFIG_FILE,
     ClusterConfig,
+    GatewayConfig,
     load_config,
     load_secrets,
 )
@@ -37,6 +38,14 @@ class Identity(NamedTuple):
     secrets: PresentSecrets | None = None
     file_name: str = CONFIG_FILE
     """The name of the configuration file."""
+    has_separate_gateway: bool = False
+    """Whether a single master's gateway is a process of its own, as the launchers run it."""
+
+    @property
+    def gateway_in_master(self) -> GatewayConfig | None:
+        """The gateway of which the master's process serves the admin port, and unless it has `own_process`, the other
+        port, too."""
+        return None if self.has_separate_gateway else self.config.masters_gateway
 
     @property
     def file(self) -> Path:

@@ -5,8 +5,8 @@ docs/reference/cluster-json.md.
 
 A process keeps its data in a folder of its own beside this file: `master-0/`, `slave-0/`.
 
-A single master needs no etcd, and the first gateway is part of its process, unless that has several. Several masters
-keep their log in etcd (quarkparsec/root/root_log.py), and no gateway is part of them.
+A single master needs no etcd. If it is started by hand, the first gateway is part of its process, unless that has
+several. Several masters keep their log in etcd (quarkparsec/root/root_log.py), and no gateway is part of them.
 
 Which slave holds which shard, and which slaves have joined or left, is stored beside the root chain
 (quarkparsec/root/topology.py). The master tells the other processes.
@@ -277,7 +277,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     slaves: list[SlaveConfig]
     """The slaves that a new chain begins with, and that the launcher starts."""
     gateways: list[GatewayConfig]
-    """The gateways. The first is part of a single master's process, unless it has several `processes`."""
+    """The gateways. A single master that is [started by hand](commands.md#single-processes) serves the first."""
     etcd: EtcdConfig | None = None
     """Where several masters keep their log. Only masters and launchers read it."""
     replicas: ReplicaCount = 1
@@ -384,19 +384,16 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return [name for gateway in self.gateways for name in gateway.process_names]
 
     @property
-    def gateway_in_master(self) -> GatewayConfig | None:
-        """The gateway that is part of the master's process, if there is a single master."""
+    def masters_gateway(self) -> GatewayConfig | None:
+        """The gateway that a single master serves, unless it is started with `--separate-gateway`."""
         is_inside = self.gateways and len(self.masters) == 1 and not self.gateways[0].shares_port
         return self.gateways[0] if is_inside else None
 
     @property
-    def own_gateways(self) -> list[GatewayConfig]:
-        """The gateways that are processes of their own."""
-        return [
-            gateway
-            for gateway in self.gateways
-            if gateway is not self.gateway_in_master or gateway.own_process
-        ]
+    def separated_gateway(self) -> GatewayConfig | None:
+        """The gateway that a launcher takes out of the master's process, so that no client's call delays blocks."""
+        gateway = self.masters_gateway
+        return None if gateway is None or gateway.own_process else gateway
 
     @property
     def first_replicas(self) -> int:

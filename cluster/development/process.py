@@ -37,7 +37,7 @@ async def run_chain(
     identity: Identity, name: str, stop: asyncio.Event, *, in_memory: bool = False
 ) -> None:
     """Run the chain and its first gateway until `stop`. Raises the error that has stopped the chain."""
-    config = identity.config.gateway_in_master
+    config = identity.gateway_in_master
     if config is None:
         raise InvalidInput("a development chain has one master, and a gateway in its process")
     identity.config.master(name)

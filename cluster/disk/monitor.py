@@ -34,8 +34,9 @@ class DiskMonitor:
         """The start of the unfinished write of each database."""
         self._lock: Final = threading.Lock()
 
-    def start(self, folder: Path, on_fault: Callable[[], None]) -> None:
-        """Watch the disk of `folder` until the process ends. `on_fault` runs in a new thread when a fault begins."""
+    def start(self, folder: Path, on_fault: Callable[[], None] | None) -> None:
+        """Watch the disk of `folder` until the process ends. `on_fault` runs in a new thread when a fault begins. It
+        is None for another process's folder, whose faults that process logs and reports."""
         watch = DiskHealthDetector(folder.name, _now_ms())
         _start_thread("disk-probe", lambda: self._keep_probing(folder, watch))
         _start_thread("disk-monitor", lambda: self._keep_evaluating(folder, watch, on_fault))
@@ -77,7 +78,7 @@ class DiskMonitor:
             time.sleep(max(0, pause_ms) / 1000)
 
     def _keep_evaluating(
-        self, folder: Path, watch: DiskHealthDetector, on_fault: Callable[[], None]
+        self, folder: Path, watch: DiskHealthDetector, on_fault: Callable[[], None] | None
     ) -> None:
         """Update `state` regularly, log its changes, and start `on_fault` when a fault begins."""
         while True:
@@ -86,6 +87,8 @@ class DiskMonitor:
             oldest_ms = min(self._writes_began_ms.copy().values(), default=None)
             with self._lock:
                 self.state = watch.poll(_now_ms(), oldest_ms)
+            if on_fault is None:
+                continue
             if self.state.fault and not before:
                 log.error("%s; check the disk that holds %s", self.state.fault, folder)
                 _start_thread("disk-fault", on_fault)

@@ -67,7 +67,10 @@ class Host(NamedTuple):
         """Return the etcd members and the other processes to run under `config`. Slaves and gateways stay as they
         were at the start."""
         masters = names_here(config) & {master.name for master in config.masters}
-        others = [child for child in processes(self.config) if child.name in self.staying]
+        staying, first = self.staying, self.config.separated_gateway
+        if first and not masters:  # every host has the address 0.0.0.0
+            staying -= {first.name}
+        others = [child for child in processes(self.config) if child.name in staying]
         return [etcd_child(member.name) for member in self.etcd_members(config)], [
             *(child for child in processes(config) if child.name in masters),
             *others,

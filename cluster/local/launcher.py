@@ -1,7 +1,7 @@
 """The launcher runs a whole cluster on one machine until Ctrl-C.
 
-It locks the data directory, checks the options, reserves the ports, writes the configuration, starts the master and
-the slaves, and prints where everything is once the cluster answers. From then on it restarts any process that exits.
+It locks the data directory, checks the options, reserves the ports, writes the configuration, starts the
+processes, and prints where everything is once the cluster answers. From then on it restarts any process that exits.
 It takes no part in the work of the cluster. If the launcher is killed, its processes end with it, and nothing that
 was acknowledged is lost.
 
@@ -259,13 +259,18 @@ def _without_running_slaves(
 
 
 def processes(config: ClusterConfig, *, dev: bool = False, in_memory: bool = False) -> list[Child]:
-    """Return the child processes for `config`. A development chain has no slaves, because its master does their
-    work."""
-    flags = {"master": ["--in-memory"]} if in_memory else {}
-    gateways = {name: gateway for gateway in config.own_gateways for name in gateway.process_names}
+    """Return the child processes for `config`. A development chain's master does the work of the slaves and of the
+    first gateway."""
+    master, first = config.masters[0].name, config.separated_gateway
+    flags = {master: ["--in-memory"]} if in_memory else {}
+    gateways = {name: gateway for gateway in config.gateways for name in gateway.process_names}
+    if first is not None and dev:
+        del gateways[first.name]
+    elif first is not None:  # cluster.json doesn't say so, because it also serves starts by hand
+        flags = {name: ["--separate-gateway"] for name in (master, first.name)}
     shared = {name: gateway for name, gateway in gateways.items() if gateway.shares_port}
     return [*map(etcd_child, etcd_member_names(config))] + [
-        Child(name, (kind, "--name", name, *flags.get(kind, ())), shared.get(name))
+        Child(name, (kind, "--name", name, *flags.get(name, ())), shared.get(name))
         for kind, names in (
             ("master", [master.name for master in config.masters]),
             ("slave", [slave.name for slave in config.slaves if not dev]),

@@ -1,7 +1,7 @@
 """A master's process. It takes turns as a standby (standby.py) and as the leading master (leading.py).
 
 It outlives a disk that takes no writes, and also a damaged database if other masters have copies. A single master
-always leads, and has the first gateway in its process.
+always leads, and may have the first gateway in its process.
 """
 
 from __future__ import annotations
@@ -21,7 +21,6 @@ from cluster.disk.durable import put_aside
 from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.monitor import disk_monitor
 from cluster.disk.pruning import Pruning
-from cluster.gateway.process import serve
 from cluster.master.backup_supervisor import warn_at_stop
 from cluster.master.consensus.etcd_client import Access, Etcd, etcd_access
 from cluster.master.consensus.etcd_log import Deposed, EtcdLog, LogStore, prefix_of
@@ -79,9 +78,9 @@ class _Term(NamedTuple):
 
 
 async def run_master(identity: Identity, name: str, stop: asyncio.Event) -> None:
-    """Run a master until `stop`, with a gateway if it is the only one.
+    """Run a master until `stop`, with the gateway that belongs into its process, if any.
 
-    While the disk refuses writes, there is no master. The gateway keeps running, and says why.
+    While the disk refuses writes, there is no master. That gateway keeps running, and says why.
     """
     begun = asyncio.Event()
     await until_one_ends(
@@ -256,12 +255,14 @@ async def _lead(
 
 
 async def _serve(identity: Identity, begun: asyncio.Event) -> None:
-    """Run the gateway of a single master, once that has started."""
-    await begun.wait()
-    config = identity.config.gateway_in_master
+    """Run the gateway in this process, if there is one, once the master has started."""
+    config = identity.gateway_in_master
     if config is None:
         await asyncio.Event().wait()
     else:
+        from cluster.gateway.process import serve  # it would delay every other master's start
+
+        await begun.wait()
         await serve(identity, config, asyncio.Event(), has_public=not config.own_process)
 
 

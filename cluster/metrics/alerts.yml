@@ -9,8 +9,8 @@ groups:
         annotations:
           summary: "The gateway at {{ $labels.instance }} doesn't answer"
           description: >-
-            Wallets can't use it, and with a single master the chain has stopped. Check its host and its log, and
-            restart it. If wallets do reach it, check --no-metrics and --http.vhosts.
+            Wallets can't use it, and if it runs in the master's process, the chain has stopped. Check its host and its
+            log, and restart it. If wallets do reach it, check --no-metrics and --http.vhosts.
 
       - alert: ChainDown
         expr: max without (instance) (quarkparsec_chain_up) == 0

@@ -75,10 +75,10 @@ def test_an_old_cluster_file_loads(old):
     path = old / "cluster.json"
     config = load_config(path)
     assert [(each.name, each.port) for each in config.masters] == [("master-0", 29400)]
-    assert (config.gateway_in_master.port, config.gateway_in_master.admin.port) == (19400, 19401)
-    assert config.own_gateways == []
+    assert (config.masters_gateway.port, config.masters_gateway.admin.port) == (19400, 19401)
+    assert not config.masters_gateway.own_process
     path.write_bytes(changed(path, gateway_in_master=False))
-    assert [each.port for each in load_config(path).own_gateways] == [19400]
+    assert [each.port for each in load_config(path).gateways if each.own_process] == [19400]
     path.write_bytes(changed(path, gatway={}))
     with pytest.raises(InvalidInput, match="unknown field `gatway`"):
         load_config(path)

@@ -15,9 +15,14 @@ def loaded_by(module):
 
 
 @pytest.mark.slow
-def test_a_master_does_not_load_the_evm():
-    loaded = loaded_by("cluster.master.process")
-    assert {"cluster.gateway.process", METHODS} <= loaded
+def test_a_master_loads_neither_the_evm_nor_a_gateway():
+    assert loaded_by("cluster.master.process") & {EVM, METHODS, "cluster.gateway.process"} == set()
+
+
+@pytest.mark.slow
+def test_a_gateway_starts_without_the_evm():
+    loaded = loaded_by("cluster.gateway.process")
+    assert METHODS in loaded
     assert EVM not in loaded
 
 

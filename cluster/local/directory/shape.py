@@ -1,6 +1,6 @@
 """The shape of a cluster on one machine: which processes it has, and their ports.
 
-With one replica, that is a master with a gateway inside, and slaves. With three or five, there are as many masters,
+With one replica, that is a master, a gateway, and slaves. With three or five, there are as many masters,
 gateways and etcd members, and at least as many slaves. The first gateway may have several processes.
 
 The ports for clients are chosen at each start. The first gateway has those that the user asked for, and the others

@@ -1,6 +1,6 @@
 """Whether a cluster that was just started answers its clients.
 
-The admin port accepts only the token of this data directory, and the master opens it last. So an answer there proves
+The admin port accepts only the token of this data directory, and the gateway opens it last. So an answer there proves
 that this is the cluster that was started, not another one on the same ports. Then each shard is asked for a balance
 at the latest block, which it knows once it takes part.
 
@@ -55,11 +55,11 @@ class StartFailures:
     def check(self) -> None:
         """Raise Unavailable if all processes of a kind are stuck.
 
-        But a slave or a gateway that names a reason, such as a full disk, may come later to a cluster that runs.
+        But a slave that names a reason, such as a full disk, may come later to a cluster that runs.
         """
         for name, ended in self.stuck.items():
             kind = self._kinds[name]
-            if ended.reason and kind in ("slave", "gateway"):
+            if ended.reason and kind == "slave":
                 continue
             if all(
                 other in self.stuck

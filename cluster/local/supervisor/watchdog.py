@@ -3,7 +3,7 @@
 quarkparsec/primitives/restarts.py decides how soon. At the end the children get SIGTERM, and SIGKILL if they are
 still there after a while. If this process dies before it can stop them, they are killed.
 
-Gateways stop first, then masters, because a single one has a gateway. So running requests still find their shards.
+Gateways stop first, then masters, because one may have a gateway. So running requests still find their shards.
 Members of etcd stop one by one: a leader hands over before it ends, and would wait for one that is ending, too.
 A port that several gateway processes share is opened here, and stays open while they are restarted.
 A child that refuses another release's data isn't restarted. An etcd member that keeps crashing is rebuilt.

@@ -112,7 +112,7 @@ def test_a_body_announced_as_too_large_is_refused_unread(target: Target) -> None
 def test_a_streamed_body_is_refused_at_the_limit_and_its_client_disconnected(
     target: Target,
 ) -> None:
-    before = target.resident_bytes()["master-0"]
+    before = target.resident_bytes()["gateway-0"]
     head = b"POST / HTTP/1.1\r\nHost: 127.0.0.1\r\nContent-Type: application/json\r\n"
     head += b"Transfer-Encoding: chunked\r\n\r\n"
     chunk = b"10000\r\n" + b" " * 65_536 + b"\r\n"
@@ -127,7 +127,7 @@ def test_a_streamed_body_is_refused_at_the_limit_and_its_client_disconnected(
                 connection.sendall(chunk)
                 sent += len(chunk)
         assert sent > RPC_BODY_BYTES_MAX
-    assert target.resident_bytes()["master-0"] - before < RESIDENT_GROWTH_MAX
+    assert target.resident_bytes()["gateway-0"] - before < RESIDENT_GROWTH_MAX
 
 
 def test_the_sender_of_a_too_large_streamed_body_can_read_the_error(target: Target) -> None:

@@ -92,9 +92,9 @@ def test_the_json_content_type_is_accepted_in_any_spelling(
 @pytest.mark.parametrize("encoding", ["gzip", "deflate", "br", "zstd", "identity, gzip", "GZIP"])
 def test_a_compressed_body_is_refused_without_decompression(target: Target, encoding: str) -> None:
     bomb = gzip.compress(bytes(50_000_000), compresslevel=1)
-    before = target.resident_bytes()["master-0"]
+    before = target.resident_bytes()["gateway-0"]
     assert target.post(bomb, **{"Content-Encoding": encoding}).status == 415
-    assert target.resident_bytes()["master-0"] - before < 8 * 2**20
+    assert target.resident_bytes()["gateway-0"] - before < 8 * 2**20
 
 
 @pytest.mark.parametrize("method", ["PUT", "DELETE", "PATCH", "TRACE", "BREW"])

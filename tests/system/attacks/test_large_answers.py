@@ -49,7 +49,7 @@ def test_clients_that_never_read_use_limited_memory_which_is_released(
     target: Target, source: str
 ) -> None:
     request = batch_of_codes(target)
-    before = target.resident_bytes()["master-0"]
+    before = target.resident_bytes()["gateway-0"]
     largest = before
     with target.payers() as payers, connections(target.port, 200, source) as deaf:
         for connection in deaf:
@@ -57,12 +57,12 @@ def test_clients_that_never_read_use_limited_memory_which_is_released(
             connection.sendall(request)
         deadline = time.monotonic() + 2 * HTTP_PIECE_TIMEOUT_MS / 1000 + 2
         while time.monotonic() < deadline:
-            largest = max(largest, target.resident_bytes()["master-0"])
+            largest = max(largest, target.resident_bytes()["gateway-0"])
             time.sleep(0.1)
     payers.check()
     assert largest - before < 256 * MEGABYTE
     wait_for(
-        lambda: target.resident_bytes()["master-0"] - before < 64 * MEGABYTE,
+        lambda: target.resident_bytes()["gateway-0"] - before < 64 * MEGABYTE,
         "the memory wasn't released",
     )
 

@@ -82,7 +82,7 @@ def test_an_honest_client_does_not_wait_for_slow_ones(target: Target) -> None:
 
 
 def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target) -> None:
-    before = target.resident_bytes()["master-0"]
+    before = target.resident_bytes()["gateway-0"]
     request = HEAD + b"Content-Length: %d\r\n\r\n" % len(VALID) + VALID
     with connections(target.port, 20) as deaf:
         for connection in deaf:
@@ -92,17 +92,17 @@ def test_a_client_that_never_reads_its_answers_uses_little_memory(target: Target
                     connection.send(request * 100)
         time.sleep(1)
         assert target.request("eth_chainId")["result"] == "0x5143"
-        assert target.resident_bytes()["master-0"] - before < 32 * 2**20
+        assert target.resident_bytes()["gateway-0"] - before < 32 * 2**20
 
 
 def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
-    master = target.pids()["master-0"]
-    Path(f"/proc/{master}/clear_refs").write_text("5")  # forgets the peak of earlier attacks
-    before = peak_bytes(master)
+    gateway = target.pids()["gateway-0"]
+    Path(f"/proc/{gateway}/clear_refs").write_text("5")  # forgets the peak of earlier attacks
+    before = peak_bytes(gateway)
     request = HEAD + b"Content-Length: 1000001\r\n\r\n" + b" " * 1_000_000
     with connections(target.port, 300, "127.0.0.2") as dripping:
         ask(dripping.pop())  # so all have been accepted
-        with paused(master):  # the worst case: it finds all bodies at once
+        with paused(gateway):  # the worst case: it finds all bodies at once
             for connection in dripping:
                 connection.setblocking(False)
                 connection.send(request)
@@ -110,7 +110,7 @@ def test_large_bodies_that_never_end_use_little_memory(target: Target) -> None:
             40
         ):  # each takes an iteration of the event loop, which reads from all the others
             assert target.request("eth_chainId")["result"] == "0x5143"
-    assert peak_bytes(master) - before < 160 * 2**20
+    assert peak_bytes(gateway) - before < 160 * 2**20
 
 
 def test_a_client_that_holds_every_connection_locks_out_no_other(target: Target) -> None:

@@ -21,7 +21,7 @@ ROUNDS = amount("FAULT_ROUNDS", 3, quick=1)
 SEED = amount("FAULT_SEED", 1)
 
 EVERYTHING = "everything"
-VICTIMS: Sequence[str] = ("master-0", "slave-0", "slave-1", EVERYTHING)
+VICTIMS: Sequence[str] = ("master-0", "gateway-0", "slave-0", "slave-1", EVERYTHING)
 
 
 def kill(cluster: RunningCluster, victim: str) -> None:

@@ -27,7 +27,12 @@ class MixedCluster:
         self.directory: Final = DataDirectory(path)
         config = load_config(self.directory.config)
         self.urls: Final = [one.url for one in config.gateways]
-        self.arguments: Final = {child.name: child.arguments for child in processes(config)}
+        self.arguments: Final = {
+            child.name: [each for each in child.arguments if each != "--separate-gateway"]
+            for child in processes(config)
+            if config.separated_gateway is None or child.name != config.separated_gateway.name
+        }
+        """As for a start by hand of any release, so a single master has the first gateway."""
         self.running: Final[dict[str, subprocess.Popen[bytes]]] = {}
 
     def start(self, name: str, code: Path = ROOT) -> None:

@@ -1,4 +1,4 @@
-"""A separate gateway process, in addition to the gateway in the master's process."""
+"""A gateway that is started by hand, in addition to the launcher's."""
 
 from __future__ import annotations
 

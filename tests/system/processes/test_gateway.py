@@ -1,4 +1,4 @@
-"""A separate gateway process serves the same chain as the gateway in the master's process."""
+"""A gateway that is started by hand serves the same chain as the launcher's."""
 
 from __future__ import annotations
 

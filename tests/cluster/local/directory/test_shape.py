@@ -42,7 +42,7 @@ def test_there_are_as_many_masters_gateways_and_members_of_etcd_as_replicas(
     assert [len(config.masters), len(config.gateways)] == [replicas, replicas]
     assert len(config.slaves) == slaves
     assert len(etcd_member_names(config)) == (replicas if replicas > 1 else 0)
-    assert len(config.own_gateways) == (replicas if replicas > 1 else 0)
+    assert config.masters_gateway == (None if replicas > 1 else config.gateways[0])
     assert len(set(ports(config))) == len(ports(config))
     reserve_ports(config, reserved)
 

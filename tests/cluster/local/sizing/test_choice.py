@@ -65,7 +65,7 @@ def test_a_later_start_keeps_the_layout_unless_it_names_gateways(tmp_path):
         == [*others, "gateway-0", "gateway-0-1", "gateway-0-2"]
     )
     assert set(started()) == names_here(load_config(directory.config))
-    assert started(changes={"gateways.processes": 1}) == started(cores=64) == others
+    assert started(changes={"gateways.processes": 1}) == started(cores=64) == [*others, "gateway-0"]
     assert "processes" not in directory.config.read_text()
 
 
@@ -85,7 +85,8 @@ def test_with_replicas_only_the_first_port_has_several_processes(tmp_path):
 
 def test_a_development_chain_is_one_process_on_any_machine(tmp_path):
     config = DataDirectory(tmp_path).prepare(ORDINARY._replace(dev=True, cores=64))
-    assert (len(config.slaves), config.own_gateways) == (2, [])
+    assert len(config.slaves) == 2
+    assert [child.arguments for child in processes(config, dev=True)] == [("master", "--name", "master-0")]
     with pytest.raises(InvalidInput, match="without --gateways"):
         check_options(ORDINARY._replace(dev=True, changes={"gateways.processes": 2}))
 

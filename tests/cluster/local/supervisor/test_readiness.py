@@ -127,6 +127,13 @@ def test_a_process_that_may_still_come_is_waited_for(ends: list[ProcessExit]) ->
     assert outcome(both, 0, has_master=True) == "slave-0 is not connected"
 
 
+def test_a_cluster_does_not_start_without_a_gateway() -> None:
+    said = outcome(
+        {"gateway-0": [ProcessExit(1, "no certificate")] * 2}, math.inf, has_master=False
+    )
+    assert said == "Error: the cluster can't start, because gateway-0 exited: no certificate"
+
+
 def test_a_timeout_names_a_process_that_keeps_dying() -> None:
     said = outcome({"master-1": [FULL_DISK] * 2}, 0, has_master=False)
     assert said == "Error: the master is not responding, and master-1 exited: no room"

@@ -176,7 +176,7 @@ test("a slave that is killed is named, until after it is back", async () => {
 
 test("the page connects again by itself", async () => {
   const lost = page.waitForFunction(() => document.body.matches(".offline"));
-  kill("master-0");
+  kill("gateway-0");
   await lost;
   await sees("body:not(.offline) #status", "working");
   await sees(`#feed a[href$="${(await send({ to: livingIn(0), value: 1 })).hash}"]`);
