@@ -188,7 +188,7 @@ class RootTracker:
     def head(self) -> RootBlock:
         """Return the last root block received. Raises Unavailable before the first connection."""
         if self._head is None:
-            # A single master shares this process, and can't start on a faulty disk.
+            # A single master can't start on a faulty disk, which its first gateway watches.
             raise Unavailable(
                 disk_monitor.state.fault or "the gateway has not reached the master yet"
             )
@@ -217,7 +217,7 @@ class RootTracker:
         if self._trouble.chain or (self.is_connected and self._lease.holds()):
             return self._trouble
         reason = "the master can't be reached" if len(self._masters) == 1 else _LEADERLESS
-        return TroubleChanged(reason, self._trouble.shards)
+        return TroubleChanged(disk_monitor.state.fault or reason, self._trouble.shards)
 
     async def by_number(self, number: Epoch, *, or_earlier: bool = False) -> RootBlock | None:
         """Return root block `number`, or None if it doesn't exist yet. If it is pruned, raise PrunedHistory, or with

@@ -60,9 +60,7 @@ class Startup:
 
     async def until_shards(self, shards: Collection[ShardId]) -> None:
         """Wait up to START_WAIT_MS until the latest block is known and `shards` have started."""
-        if (
-            not self.is_starting or disk_monitor.state.fault
-        ):  # the master in this process can't start
+        if not self.is_starting or disk_monitor.state.fault:  # the only master can't start
             return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(START_WAIT_MS / 1000):

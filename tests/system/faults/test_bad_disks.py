@@ -5,11 +5,12 @@ import subprocess
 from contextlib import contextmanager, suppress
 
 import pytest
+import requests
 from click.testing import CliRunner
 
 from cluster.commands.operating import status
 from cluster.disk.faults import find_read_only_error, probe
-from tests.patience import wait_for
+from tests.patience import PATIENCE_S, wait_for
 from tests.system.faults.disk_image import mounted_image
 from tests.system.faults.rounds import PROBERS, Rounds
 from tests.system.processes.failover import gateways, leader
@@ -91,6 +92,22 @@ def test_without_replicas_the_disk_is_named_and_the_chain_resumes_with_it(tmp_pa
             for prober in PROBERS:
                 pay(rpc, prober, prober.address, 1)
         assert [*map(cluster.pid, cluster.names())] == processes
+
+
+def test_health_names_the_disk_on_which_the_only_master_cannot_start(tmp_path, disk):
+    with RunningCluster(tmp_path / "data", "--slaves", "1") as cluster:
+        move_to(disk, cluster, "master-0")
+
+        def health():
+            with suppress(requests.ConnectionError):
+                return requests.get(f"{cluster.url}/health", timeout=PATIENCE_S).text
+            return ""
+
+        with immutable(disk.path / "master-0"):
+            for name in "master-0", "gateway-0":
+                cluster.kill(name)
+                wait_for(lambda: "the disk of master-0 refuses writes" in health(), "no reason")
+        wait_for(lambda: health() == "ok\n", "the chain doesn't resume")
 
 
 def test_without_replicas_the_other_shards_go_on_beside_a_hanging_disk(tmp_path, disk):
