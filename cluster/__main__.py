@@ -9,6 +9,7 @@ if __name__ == "__main__":
     gc.set_threshold(50_000)
 
 import asyncio
+import atexit
 import logging
 import sys
 import threading
@@ -257,6 +258,7 @@ def _run(
     allow_open_files()
     gc.freeze()
     gc.set_threshold(*GARBAGE_THRESHOLDS)
+    atexit.register(gc.freeze)  # a last search for garbage would only delay the exit
     with _exit_on_error(config, logs, name), ExitStack() as held:
         if first is not None:
             first()

@@ -10,7 +10,6 @@ from typing import Any, Final
 from msgspec import UNSET
 from msgspec.structs import replace
 
-from cluster.backups.encryption import Recipients
 from cluster.backups.place import open_place
 from cluster.configuration.cluster_file import Backup, ClusterConfig
 from cluster.local.options.checks import NO_RECIPIENTS, warn
@@ -58,6 +57,8 @@ def _check_may_be_empty(before: Backup) -> None:
 def check_recipients(config: ClusterConfig) -> None:
     """Raise InvalidInput if a public key is malformed, or the library for it is missing."""
     if config.backup and config.backup.public_keys:
+        from cluster.backups.encryption import Recipients  # it would delay every other start
+
         Recipients(config.backup.public_keys)
 
 
