@@ -1,7 +1,8 @@
 """Divides a machine's cores among the slaves and the gateway processes of a new cluster.
 
-Two thirds are for slaves, but a slave needs a shard, and the slave with the most shards limits the speed. Gateway
-processes get the other cores, up to one for each slave. The master needs little, and gets no core of its own.
+The division is the fastest for wallets, whose requests need a little more CPU time in the gateways than in the
+slaves. So each kind gets about half. But a slave needs a shard, and the slave with the most shards limits the speed.
+The master needs little, and gets no core of its own.
 """
 
 from __future__ import annotations
@@ -22,7 +23,13 @@ USUAL_SHARDS: Final = 4
 """The shards of a new chain, on a machine on which shards pay."""
 
 SMALL_MACHINE_CORES: Final = 2
-"""With so many cores or fewer, a cluster has the smallest layout: two slaves, and a gateway inside the master."""
+"""With so many cores or fewer, a cluster has the smallest layout: two slaves, and one gateway process."""
+
+GATEWAY_SHARE: Final = 0.55
+"""The gateways' part of the CPU time that a wallet's transaction needs, with its reads and its estimate."""
+
+GATEWAYS_PER_SLAVE_MAX: Final = 2
+"""Two gateway processes serve all the wallets of one busy slave. Further ones would take only memory."""
 
 
 class Choice(NamedTuple):
@@ -36,16 +43,15 @@ class Choice(NamedTuple):
 def choose(cores: int, shards: int, replicas: int = 1, slaves: int | None = None) -> Choice:
     """Return the numbers of slaves and gateway processes for `cores`. `slaves` is the user's choice, if any."""
     if slaves is None:
-        shards_per_slave = math.ceil(shards / _slaves_max_for(cores))
-        slaves = max(replicas, math.ceil(shards / shards_per_slave))
+        slaves = max(replicas, _fastest_slave_count(cores, shards))
     # Each further replica brings a gateway of its own, a master and an etcd member.
-    left = (cores - slaves) // replicas
-    return Choice(slaves, max(1, min(left, slaves, GATEWAY_PROCESSES_MAX)))
+    return Choice(slaves, _gateway_count((cores - slaves) // replicas, slaves))
 
 
 def shards_for(cores: int) -> int:
     """Return the largest number of shards for which `cores` allow one slave each."""
-    return 1 << (_slaves_max_for(cores).bit_length() - 1)
+    counts = (1 << power for power in range(SLAVES_MAX.bit_length()))
+    return max(shards for shards in counts if _fastest_slave_count(cores, shards) == shards)
 
 
 def describe(config: ClusterConfig, cores: int, shards: int) -> Iterator[str]:
@@ -90,5 +96,16 @@ def _do_shards_pay(cores: int) -> bool:
     return cores >= (BREAK_EVEN_CORES or math.inf)
 
 
-def _slaves_max_for(cores: int) -> int:
-    return min(max(SLAVES, 2 * cores // 3), SLAVES_MAX)
+def _gateway_count(cores_left: int, slaves: int) -> int:
+    return max(1, min(cores_left, GATEWAYS_PER_SLAVE_MAX * slaves, GATEWAY_PROCESSES_MAX))
+
+
+def _fastest_slave_count(cores: int, shards: int) -> int:
+    """Return the fewest slaves that give the highest rate from wallets, and with that the highest from batches."""
+
+    def rates(slaves: int) -> tuple[float, float]:
+        of_slaves = shards / math.ceil(shards / slaves) / (1 - GATEWAY_SHARE)
+        return min(of_slaves, _gateway_count(cores - slaves, slaves) / GATEWAY_SHARE), of_slaves
+
+    most = min(shards, SLAVES_MAX, max(SLAVES, cores - 1))
+    return max(range(min(shards, SLAVES), most + 1), key=rates)

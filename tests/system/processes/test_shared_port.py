@@ -265,16 +265,16 @@ def test_a_new_cluster_is_made_for_its_cores_and_keeps_its_layout(tmp_path, monk
         RunningCluster(tmp_path / "data", "--shards", "2"),
         tmp_path / "launcher.log",
     )
-    layout = ["gateway-0", "gateway-0-1", "master-0", "slave-0", "slave-1"]
+    layout = [*NAMES, "gateway-0-3", "master-0", "slave-0", "slave-1"]
     with cluster:
-        wait_for(lambda: "2 processes behind that port" in console.read_text(), "no banner")
-        assert "A new cluster: 2 slaves and 2 gateways, on 16 cores" in console.read_text()
+        wait_for(lambda: "4 processes behind that port" in console.read_text(), "no banner")
+        assert "A new cluster: 2 slaves and 4 gateways, on 16 cores" in console.read_text()
         assert "start a new chain with --shards 8" in console.read_text()
         assert cluster.names() == layout
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(("127.0.0.1", cluster.port))
     assert "keeps its processes" not in console.read_text()
     with RunningCluster(tmp_path / "data", "--cores", "1") as cluster:
-        wait_for(lambda: present(cluster) == layout[:2], "a gateway is missing")
+        wait_for(lambda: present(cluster) == layout[:4], "a gateway is missing")
     assert "--cores is for a new cluster; this one keeps its processes" in console.read_text()
     assert console.read_text().count("A new cluster") == 1

@@ -26,11 +26,16 @@ def test_a_small_machine_has_two_slaves_and_one_gateway(cores, shards, replicas,
     ("cores", "shards", "expected"),
     [
         (3, 4, (2, 1)),
+        (4, 1, (1, 2)),
         (4, 4, (2, 2)),
+        (6, 4, (2, 4)),
+        (7, 4, (4, 3)),
+        (8, 1, (1, 2)),
         (8, 4, (4, 4)),
-        (12, 8, (8, 4)),
-        (32, 1, (1, 1)),
-        (32, 4, (4, 4)),
+        (12, 8, (4, 8)),
+        (14, 8, (8, 6)),
+        (20, 256, (9, 11)),
+        (32, 4, (4, 8)),
         (32, 16, (16, 16)),
         (1_000, 256, (64, 32)),
     ],
@@ -45,6 +50,11 @@ def test_there_are_never_more_processes_than_cores_or_more_slaves_than_shards():
             slaves, gateways = choose(cores, shards)
             assert slaves <= shards
             assert slaves + gateways <= cores
+
+
+def test_gateways_get_about_half_of_the_cores_if_there_are_shards_enough():
+    for cores in range(4, 60):
+        assert 0.5 <= choose(cores, 256).gateways / cores <= 0.6
 
 
 def test_gateways_get_the_cores_that_the_users_slaves_leave():
@@ -65,7 +75,9 @@ def test_a_later_start_keeps_the_layout_unless_it_names_gateways(tmp_path):
         == [*others, "gateway-0", "gateway-0-1", "gateway-0-2"]
     )
     assert set(started()) == names_here(load_config(directory.config))
-    assert started(changes={"gateways.processes": 1}) == started(cores=64) == [*others, "gateway-0"]
+    assert (
+        started(changes={"gateways.processes": 1}) == started(cores=64) == [*others, "gateway-0"]
+    )
     assert "processes" not in directory.config.read_text()
 
 
@@ -86,7 +98,9 @@ def test_with_replicas_only_the_first_port_has_several_processes(tmp_path):
 def test_a_development_chain_is_one_process_on_any_machine(tmp_path):
     config = DataDirectory(tmp_path).prepare(ORDINARY._replace(dev=True, cores=64))
     assert len(config.slaves) == 2
-    assert [child.arguments for child in processes(config, dev=True)] == [("master", "--name", "master-0")]
+    assert [child.arguments for child in processes(config, dev=True)] == [
+        ("master", "--name", "master-0")
+    ]
     with pytest.raises(InvalidInput, match="without --gateways"):
         check_options(ORDINARY._replace(dev=True, changes={"gateways.processes": 2}))
 
@@ -103,7 +117,8 @@ def test_a_file_with_an_impossible_number_of_processes_is_refused(tmp_path, coun
 
 
 @pytest.mark.parametrize(
-    ("cores", "shards", "advice"), [(5, 1, None), (6, 1, 4), (8, 4, None), (8, 2, 4), (32, 4, 16)]
+    ("cores", "shards", "advice"),
+    [(5, 1, None), (6, 1, 2), (7, 1, 4), (8, 4, None), (8, 2, 4), (32, 4, 16)],
 )
 def test_one_more_line_advises_more_shards_only_if_they_are_the_limit(
     tmp_path, monkeypatch, cores, shards, advice
