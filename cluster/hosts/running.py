@@ -133,7 +133,7 @@ async def run(console: Console, host: Host, logs: LogOptions) -> None:
         if stop.is_set():
             return
         has_run = any((host.directory.path / name).exists() for name in host.names)
-        async with Watchdog(console, host.directory, others, logs) as supervisor:
+        async with Watchdog(console, host.directory, others, logs, "run-host") as supervisor:
             reporting = asyncio.create_task(_report_status(console, host, has_run=has_run))
             try:
                 has_changed = asyncio.Event()

@@ -19,6 +19,8 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
 from cluster.disk.monitor import disk_monitor
@@ -260,7 +262,7 @@ class Master:
             self._publish_return(peer.name)
             return
         if isinstance(message, Upkeep):
-            self._health.record_maintenance_report(peer.name, message)
+            self._handle_upkeep(peer.name, message)
             return
         if peer.role is Role.GATEWAY and isinstance(message, Hurry):
             if self._left_ms():
@@ -387,6 +389,15 @@ class Master:
             announce=self._announced,
             stepped=self._stepped,
         )
+
+    def _handle_upkeep(self, name: str, upkeep: Upkeep) -> None:
+        if upkeep.gateway_use is not None:
+            minute = self.machine.minute
+            minute.gateways.record_use(
+                now_ms(), name, upkeep.gateway_use, minute.cores.sample.busiest
+            )
+        # The use differs each second, and every change of the health is sent to all gateways.
+        self._health.record_maintenance_report(name, replace(upkeep, gateway_use=None))
 
     def _handle_slave_report(self, connection: Connection, report: SlaveReport) -> None:
         name, me, eligibility = connection.peer.name, self._folder.name, self._eligibility

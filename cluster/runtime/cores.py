@@ -12,7 +12,7 @@ import math
 import os
 import re
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 from pathlib import Path, PurePath
 from typing import Final, NamedTuple
@@ -122,13 +122,15 @@ class _Reading(NamedTuple):
 class CoreMeter:
     """Measures the used and the idle cores, averaged between two readings."""
 
-    def __init__(self) -> None:
+    def __init__(self, own_s: Callable[[], float] | None = None) -> None:
+        """`own_s` returns the CPU time that counts as its own, if not that of the whole process."""
         self._quotas: Final = quotas()
-        self._last = _read(self._quotas)
+        self._own_s: Final = own_s
+        self._last = _read(self._quotas, own_s)
 
     def read(self) -> CoreUse:
         """Return the use of cores since the last call. A core that a quota forbids doesn't count as idle."""
-        last, now = self._last, _read(self._quotas)
+        last, now = self._last, _read(self._quotas, self._own_s)
         self._last, took_s = now, max(now.wall_s - last.wall_s, 1e-3)
         left = [
             (quota.cores - (after - before) / took_s, quota.id)
@@ -139,7 +141,7 @@ class CoreMeter:
         return CoreUse((now.own_s - last.own_s) / took_s, max(0.0, idle), unused, quota_id)
 
 
-def _read(limits: list[Quota]) -> _Reading:
+def _read(limits: list[Quota], clock: Callable[[], float] | None) -> _Reading:
     times = psutil.cpu_times(percpu=True)
     allowed = os.sched_getaffinity(0) if hasattr(os, "sched_getaffinity") else range(len(times))
     # A container may list only its own cores, numbered from 0.
@@ -151,4 +153,4 @@ def _read(limits: list[Quota]) -> _Reading:
     idle_s = sum(core_times.idle + getattr(core_times, "iowait", 0) for core_times in own)
     own_s = time.process_time()
     used_s = tuple([quota.used_s() or own_s for quota in limits])
-    return _Reading(time.monotonic(), own_s, idle_s, used_s)
+    return _Reading(time.monotonic(), clock() if clock else own_s, idle_s, used_s)

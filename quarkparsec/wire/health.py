@@ -17,7 +17,7 @@ from msgspec import Struct
 from quarkparsec.types import ShardId
 from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.epoch import CountField
-from quarkparsec.wire.load import CoreUse
+from quarkparsec.wire.load import CoreUse, GatewayUse
 from quarkparsec.wire.queries import BusMessage
 
 ProcessKind = Literal["master", "slave", "gateway", "etcd"]
@@ -163,6 +163,8 @@ class Upkeep(Struct, frozen=True, tag=True):
     """For the leading master, if the cluster has a continuous backup."""
     has_backup_setting: bool | None = None
     """For a master: whether its `cluster.json` has `backup`, so that it writes one while it leads."""
+    gateway_use: GatewayUse | None = None
+    """For a gateway that serves clients: how busy it is. The master doesn't pass this on."""
 
 
 class ReplicaView(Struct, frozen=True, array_like=True, rename={"reason": "words"}):

@@ -1,7 +1,8 @@
 """Messages about the load, and about where calls run.
 
-Shards count their executed calls (`Tally`), and slaves report their use of cores (`CoreUse`). From those, the
-leading master answers a gateway's `ReadLoad`: which contracts were busy in the last minute, and what limits them.
+Shards count their executed calls (`Tally`), and slaves and gateways report their use of cores (`CoreUse`,
+`GatewayUse`). From those, the leading master answers a gateway's `ReadLoad`: which contracts were busy in the last
+minute, and what limits them.
 
 After lane 1, shards also count their pending calls (`Census`), and the master plans the legs (`LegPlan`). Calls
 that must share a leg form a *group*, which has a number from 0 on. Blocks contain nothing of this.
@@ -44,6 +45,7 @@ class Limit(StrEnum):
     CORES = "cores"
     SLAVES = "slaves"
     PLACEMENT = "placement"
+    GATEWAYS = "gateways"
 
 
 class BusySlot(Struct, frozen=True, array_like=True):
@@ -136,6 +138,21 @@ class CoreUse(Struct, frozen=True, array_like=True):
     """By nobody, of those on which it may run, whatever its quotas allow. None from a slave of release 0.11.0."""
     quota: int = 0
     """Identifies, within the host, the cgroup whose quota leaves it only `idle`; 0 if none does."""
+
+
+class GatewayUse(Struct, frozen=True, array_like=True):
+    """How busy a gateway process was since its last report, on average."""
+
+    gateway: str
+    """The gateway whose port it serves."""
+    processes: _Count
+    """How many processes serve that port."""
+    loop: float
+    """The cores that its event loop used, so at most 1."""
+    idle: float
+    """The cores that nobody used, of those that it may use."""
+    remedy: str
+    """The end of a sentence that says how to add a process."""
 
 
 class Census(Struct, frozen=True, array_like=True):

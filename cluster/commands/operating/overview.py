@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby
 from typing import Any, Final
@@ -339,7 +340,7 @@ def render_load(load: Load | None) -> list[RenderableType]:
     if not load or not (load.contracts or load.limit not in (Limit.NOTHING, Limit.UNKNOWN)):
         return []
     # A command gets a line of its own, so that it can be copied.
-    advice = Padding(Text(load.advice.replace(" `quarkparsec ", "\n`quarkparsec ")), (1, 0))
+    advice = Padding(Text(re.sub(" (?=`(quarkparsec|python) )", "\n", load.advice)), (1, 0))
     if not load.contracts:
         return [advice]
     # Not a table, because a slot's name needs the whole width.

@@ -82,7 +82,8 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     named.
 
     If there were calls in the last minute, it shows the busiest addresses, and says whether more slaves
-    would help. If full blocks hold the chain back, it gives the command that raises the gas limit.
+    would help. If full blocks hold the chain back, it gives the command that raises the gas limit. If gateways
+    do, it says how to add one.
 
     Exits with status 1 if something is wrong. Warnings, such as about an old backup, don't count.
     """

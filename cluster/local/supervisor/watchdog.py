@@ -26,6 +26,7 @@ from rich.console import Console
 from cluster import ROOT
 from cluster.command_line.progress import PRINTED, REPORT_VARIABLE, STOP_NOTICE, parse_progress
 from cluster.configuration.cluster_file import GatewayConfig
+from cluster.configuration.more_gateways import LAUNCHER_VARIABLE
 from cluster.disk.faults import takes_writes
 from cluster.gateway.port.shared_port import SharedPort
 from cluster.local.console.start_progress import StartProgress
@@ -71,8 +72,15 @@ class Watchdog:
     """Supervises the processes of one cluster, as an async context manager."""
 
     def __init__(
-        self, console: Console, directory: DataDirectory, children: list[Child], logs: LogOptions
+        self,
+        console: Console,
+        directory: DataDirectory,
+        children: list[Child],
+        logs: LogOptions,
+        launcher: str = "run",
     ) -> None:
+        """`launcher` is the command that this process runs, which the children name in their advice."""
+        self._launcher: Final = launcher
         self._console: Final = console
         self._directory: Final = directory
         self._first: Final = children
@@ -192,6 +200,7 @@ class Watchdog:
     async def run(self, child: Child) -> ProcessExit:
         """Run a process once, and wait for its end. Raises OSError if it can't be started."""
         environment = {**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"}
+        environment[LAUNCHER_VARIABLE] = self._launcher
         port = self._ports.get(child.shares)
         log = await self._open_log(child)
         with log or contextlib.nullcontext():

@@ -17,6 +17,7 @@ from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.root.load.divisibility import LENDER_SLAVES, contract_name, find_bottleneck
 from quarkparsec.root.load.fullness import FULL_SHARE
+from quarkparsec.root.load.gateways import SPARE_CORES_MIN, Saturation
 from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -78,11 +79,17 @@ def report_load(
     if silent := [*map(topology.holder, away), *minute.cores.silent(topology)]:
         reason = f"{silent[0]} is starting, is unreachable or has stalled"
         return LoadReport(Limit.UNKNOWN, unknown(reason), whole.rows())
+    saturation = minute.gateways.worst(now_ms)
     if not whole.calls and not whole.payments:
-        return LoadReport(Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute.")
-    limit, advice = _Analysis(busy, topology, spreads=spreads).verdict()
-    if limit is Limit.GAS:
+        limit, advice = Limit.NOTHING, f"{_WONT}: no transaction ran in the last minute"
+        if saturation is None:
+            return LoadReport(limit, f"{advice}.")
+    else:
+        limit, advice = _Analysis(busy, topology, spreads=spreads).verdict()
+    if limit is Limit.GAS:  # waiting wallets poll, so full blocks keep gateways busy, too
         advice += _how_to_get_gas(rules)
+    elif saturation and (limit is Limit.NOTHING or 2_000 * saturation.seconds >= busy.span_ms):
+        limit, advice = Limit.GATEWAYS, _gateway_advice(saturation)
     unused = [slave.name for slave in topology.slaves if slave.name not in topology.holders]
     if unused and limit in (Limit.SLAVES, Limit.LENDER):
         limit, advice = Limit.PLACEMENT, f"{_WONT} yet: {unused[0]} leads no shard"
@@ -92,6 +99,15 @@ def report_load(
 def unknown(reason: str) -> str:
     """Return the advice for a node that lacks measurements because of `reason`."""
     return f"This node can't say whether more slaves would help: {reason}."
+
+
+def _gateway_advice(saturation: Saturation) -> str:
+    """Return the advice for a saturated gateway, as a sentence without its full stop."""
+    use = saturation.use
+    needs = "" if use.idle >= SPARE_CORES_MIN else ", with more cores,"
+    who = use.gateway if use.processes == 1 else f"the {use.processes} processes of {use.gateway}"
+    reason = f"{who} had no time to spare for {saturation.seconds} s, while the slaves had some"
+    return f"{_WONT}, but more gateways{needs} would: {reason}; {use.remedy}"
 
 
 def _how_to_get_gas(rules: ChainRules) -> str:

@@ -1,5 +1,5 @@
 """Load statistics: a sliding one-minute window of the shards' call counts, with one bounded bucket for each
-second, and the slaves' use of cores."""
+second, and the slaves' and gateways' use of cores."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
+from quarkparsec.root.load.gateways import SaturatedGateways
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Address, ShardId
 from quarkparsec.wire.load import (
@@ -195,6 +196,7 @@ class LastMinute:
 
     def __init__(self, min_epoch_ms: int) -> None:
         self.cores: Final = Cores()
+        self.gateways: Final = SaturatedGateways(WINDOW_MS)
         self._pause_ms: Final = max(BUCKET_MS, min_epoch_ms)
         self._last_epoch_ms: int | None = None
         self._gas_limit = 0
