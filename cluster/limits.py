@@ -143,7 +143,7 @@ BATCH_WAIT_MS: Final = 5
 """How long quick reads wait for the batch before them at most. It is usually back sooner."""
 
 HTTP_SILENCE_TIMEOUT_MS: Final = 10_000
-"""The time from the connection to the first complete request head."""
+"""The time from accepting a connection to its first complete request head."""
 
 HTTP_BODY_TIMEOUT_MS: Final = 10_000
 """The time from a request's head to the end of its body, and as much again for each HTTP_BODY_STEP_BYTES that have
@@ -191,11 +191,12 @@ HTTP_LINGER_MS: Final = 1_000
 never read the answer."""
 
 HTTP_CONNECTIONS_MAX: Final = 2_048
-"""Connections to the public port, with WebSockets. They never take more than half of the files that the process may
-open."""
+"""Connections of one gateway process to its public port, with WebSockets. One that is idle takes about 5 KB, and one
+that sends can take HTTP_READ_BYTES. They never take more than half of the files that the process may open."""
 
 HTTP_BACKLOG_MAX: Final = HTTP_CONNECTIONS_MAX
-"""Connections that wait to be accepted. The system ignores further ones, whose clients try again after a second."""
+"""Connections that wait to be accepted, for each process of a port, as far as `net.core.somaxconn` allows. The system
+ignores further ones, whose clients try again after a second."""
 
 OPEN_FILES: Final = 16_384
 """What each process asks the system for. The usual 1,024 are too few for that port, or for dozens of databases."""

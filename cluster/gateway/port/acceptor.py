@@ -2,8 +2,8 @@
 
 The kernel would give nearly all of a client's pooled connections to whichever process wakes first. So the others wait
 for the one whose turn it is, but only for ACCEPT_TURN_TIMEOUT_MS. Then every process accepts until the queue is
-empty. A process that has written no heartbeat in that time has died or hangs, and is skipped until its next
-heartbeat.
+empty, except one that is full: it would evict a connection for which another process has room. A process that has
+written no heartbeat in that time has died or hangs, and is skipped until its next heartbeat.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ import socket
 from collections.abc import Callable
 from typing import Final
 
+from cluster.disk.open_files import allow_connections
 from cluster.gateway.port.shared_port import PortShare
 from cluster.runtime.driver import now_ms
 
@@ -46,6 +47,7 @@ class Acceptor:
         self._board: Final = share.scoreboard
         self._protocol: Final = protocol
         self._count: Final = count
+        self._connections_max: Final = allow_connections()
         self._loop: Final = asyncio.get_running_loop()
         self._opening: Final[set[asyncio.Task[None]]] = set()
         self._skipped_at_ms: Final = [0] * share.scoreboard.processes
@@ -80,11 +82,12 @@ class Acceptor:
             await self._until_connection_pending()
             began_ms = self._heartbeat()
             while self._queue.poll(0):
-                is_overdue = self._heartbeat() - began_ms >= ACCEPT_TURN_TIMEOUT_MS
+                patience_began_ms = self._heartbeat() - ACCEPT_TURN_TIMEOUT_MS
+                is_overdue = patience_began_ms >= began_ms
                 if is_overdue:
-                    self._skip_processes_silent_since(began_ms)
+                    self._skip_processes_silent_since(patience_began_ms)
                 accepted = 0
-                while accepted < ACCEPTS_AT_ONCE and (is_overdue or self._has_turn()):
+                while accepted < ACCEPTS_AT_ONCE and self._may_accept(is_overdue=is_overdue):
                     if not self._accept():
                         break
                     accepted += 1
@@ -109,10 +112,13 @@ class Acceptor:
             if heartbeat_ms < since_ms:
                 self._skipped_at_ms[column] = heartbeat_ms
 
-    def _has_turn(self) -> bool:
-        """Return whether no live process has fewer connections than this one."""
+    def _may_accept(self, *, is_overdue: bool) -> bool:
+        """Return whether no live process has fewer connections than this one. If the queue `is_overdue`, it is enough
+        to have room."""
         board = self._board
         own = board.connections[board.column]
+        if is_overdue and own < self._connections_max:
+            return True
         rows = zip(board.connections, board.heartbeats_ms, self._skipped_at_ms, strict=True)
         return not any(
             count < own and heartbeat_ms > skipped_ms for count, heartbeat_ms, skipped_ms in rows

@@ -30,7 +30,7 @@ class SharedPort:
     def __init__(self, gateway: GatewayConfig) -> None:
         """Listen at the gateway's address. Raises Unavailable if that isn't available, or OSError."""
         with ExitStack() as opened:
-            listener = opened.enter_context(_listen(gateway.host, gateway.port))
+            listener = opened.enter_context(_listen(gateway))
             memory = _new_memory()
             opened.callback(os.close, memory)
             os.ftruncate(memory, scoreboard_bytes(len(gateway.process_names)))
@@ -72,10 +72,12 @@ def inherited_share(gateway: GatewayConfig, name: str, secret: bytes) -> PortSha
     return PortShare(socket.socket(fileno=listener_fd), scoreboard)
 
 
-def _listen(host: str, port: int) -> socket.socket:
+def _listen(gateway: GatewayConfig) -> socket.socket:
+    host, port = gateway.host, gateway.port
+    backlog = HTTP_BACKLOG_MAX * len(gateway.process_names)
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     try:
-        return socket.create_server((host, port), family=family, backlog=HTTP_BACKLOG_MAX)
+        return socket.create_server((host, port), family=family, backlog=backlog)
     except OSError as error:
         raise Unavailable(f"can't listen on {host}:{port}: {error.strerror}") from error
 

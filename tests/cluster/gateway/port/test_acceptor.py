@@ -150,12 +150,45 @@ def test_a_client_that_resets_its_connection_in_the_queue_leaves_nothing_behind(
     assert not caplog.records
 
 
-def test_the_limit_on_connections_counts_for_all_processes_together():
+def test_the_limit_on_connections_counts_for_each_process():
     async def run():
-        async with shared_port(connections_max=6) as port:
-            served = [await column_of_new(port) for _ in range(7)]
+        async with shared_port(connections_max=2) as port:
+            served = [await column_of_new(port) for _ in range(2 * PROCESSES)]
+            for streams, column in served:
+                assert await ask(streams) == (column, 1)
+            await column_of_new(port)
             await until(lambda: sum(reader.at_eof() for (reader, _), _ in served) == 1)
             await until(lambda: sum(port.board.connections) == 6)
+
+    uvloop.run(run())
+
+
+def test_in_a_burst_a_full_process_leaves_the_queue_to_one_that_has_room(monkeypatch):
+    monkeypatch.setattr(acceptor, "ACCEPT_TURN_TIMEOUT_MS", 0)
+    monkeypatch.setattr(acceptor, "allow_connections", lambda: 2)
+
+    async def run():
+        async with shared_port(servers=1, connections_max=2) as port:
+            port.board.heartbeats_ms[1] = 2**62  # it lives, but is slow
+            burst = [await port.connect() for _ in range(4)]
+            assert [(await ask(streams))[0] for streams in burst[:2]] == [0, 0]
+            await port.add_server()
+            assert [(await ask(streams))[0] for streams in burst] == [0, 0, 1, 1]
+
+    uvloop.run(run())
+
+
+def test_a_full_process_stops_waiting_for_one_that_dies_during_a_burst(monkeypatch):
+    monkeypatch.setattr(acceptor, "ACCEPT_TURN_TIMEOUT_MS", 0)
+    monkeypatch.setattr(acceptor, "allow_connections", lambda: 1)
+
+    async def run():
+        async with shared_port(servers=1, connections_max=1) as port:
+            port.board.heartbeats_ms[1] = 2**62
+            first, second = [await port.connect() for _ in range(2)]
+            await ask(first)
+            port.board.heartbeats_ms[1] = now_ms() + 1
+            assert (await ask(second))[0] == 0
 
     uvloop.run(run())
 
