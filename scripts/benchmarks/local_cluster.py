@@ -274,9 +274,10 @@ def write_genesis(folder: Path, shards: int, accounts: int = 0, code: Path | Non
 
 
 @asynccontextmanager
-async def connect(url: str) -> AsyncIterator[RpcClient]:
-    """Provide a client of `url` without a limit on its connections."""
-    async with aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0)) as session:
+async def connect(url: str, address: str | None = None) -> AsyncIterator[RpcClient]:
+    """Provide a client of `url` without a limit on its connections. They come from `address`, if that is given."""
+    connector = aiohttp.TCPConnector(limit=0, local_addr=(address, 0) if address else None)
+    async with aiohttp.ClientSession(connector=connector) as session:
         yield RpcClient(session, url)
 
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import random
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from enum import StrEnum
 from itertools import islice
 from typing import Final, NamedTuple
@@ -49,6 +49,11 @@ class Served(NamedTuple):
     """The node's CPU time for each query."""
     latency: Latency | None
     """The latency of a request."""
+    counts: Mapping[str, float] | None = None
+    """What a library has asked for each transaction, by method."""
+
+
+Burst = Callable[[], Served]
 
 
 class Holders(NamedTuple):
@@ -108,10 +113,10 @@ async def ask_many(
 
 
 def _is_found(answer: object) -> bool:
-    """Return whether `answer` is a number or a non-empty list."""
+    """Return whether `answer` is a number, a non-empty list or an object."""
     if isinstance(answer, str):
         return answer != "0x"
-    return isinstance(answer, list) and bool(answer)
+    return isinstance(answer, list | dict) and bool(answer)
 
 
 async def _one(client: RpcClient, call: Call) -> list[object]:

@@ -5,12 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial
+from statistics import fmean
 from typing import Any
 
 import click
 
 from benchmarks.anvil.loads import CHOICES, BurstSizes, Load, chosen_loads
-from benchmarks.anvil.program import find_anvil, install_anvil, running_anvil
+from benchmarks.anvil.program import BLOCK_TIME_S, find_anvil, install_anvil, running_anvil
 from benchmarks.baseline import checked_out
 from benchmarks.local_cluster import Node, running_cluster
 from benchmarks.options import count_option, shards_option, slaves_option
@@ -33,9 +34,20 @@ Rounds = Mapping[str, Sequence[Served]]
 @count_option("--rounds", 8, "bursts of each load that are measured, after one that warms up")
 @count_option("--questions", 3_000, "queries in a burst; a fifth without batches", 100)
 @count_option("--singles", 200, "requests in a lone client's burst; a tenth for one wallet")
+@count_option("--users", 400, "users of viem or ethers in a burst, who send a transaction each")
 @number_option("--scale", 1, "Make every burst this many times as large.", 1, 100)
 @shards_option()
 @slaves_option
+@click.option(
+    "--gateways",
+    type=click.IntRange(1),
+    help="Number of gateway processes, instead of the launcher's choice.",
+)
+@click.option(
+    "--block-ms",
+    type=click.IntRange(1),
+    help="Give all nodes this time between blocks, instead of the devnet's and anvil's second.",
+)
 @click.option(
     "--baseline", metavar="COMMIT", help="Also run a cluster of this commit, on the same Python."
 )
@@ -44,7 +56,7 @@ Rounds = Mapping[str, Sequence[Served]]
     "--only",
     multiple=True,
     type=click.Choice(CHOICES),
-    help="Run only this load, or all reads or lone clients. Can be repeated.",
+    help="Run this load or group of loads, instead of reads and lone. Can be repeated.",
 )
 def against_anvil(
     results: Results,
@@ -52,6 +64,8 @@ def against_anvil(
     scale: int,
     shards: int,
     slaves: int,
+    gateways: int | None,
+    block_ms: int | None,
     baseline: str | None,
     alone: bool,
     only: tuple[str, ...],
@@ -62,6 +76,10 @@ def against_anvil(
     The nodes stay up, and get short bursts in turn: reads of many clients, and the requests of lone ones. npm
     installs anvil if it is missing. The benchmark growth compares rates of transactions.
 
+    Further groups deploy dapps. A lone client reads them on an idle chain (dapps), or with a block before each
+    request (after-blocks). In floods, the cost and the rate are those of the heavy calls, and the wait is another
+    client's. The users of viem and ethers send transfers and swaps, with a client each and the default options.
+
     A figure is the median of the rounds, with their range. A ratio is the geometric mean of the rounds' ratios, with
     its standard error.
     """
@@ -69,20 +87,29 @@ def against_anvil(
     sizes = BurstSizes(*(scale * given.pop(name) for name in BurstSizes._fields))
     loads = list(chosen_loads(only, sizes))
     title = f"{shards} shards on {slaves} slaves"
+    flags = [f"--gateways={gateways}"] if gateways else []
+    flags += [f"--min-epoch-ms={block_ms}"] if block_ms else []
+    start = partial(running_cluster, shards, slaves, *flags)
     with ExitStack() as stack:
         code = stack.enter_context(checked_out(baseline)) if baseline else None
-        nodes: dict[str, Node] = {OURS: stack.enter_context(running_cluster(shards, slaves))}
+        nodes: dict[str, Node] = {OURS: stack.enter_context(start())}
         if code:
-            nodes[BASELINE] = stack.enter_context(running_cluster(shards, slaves, code=code))
+            nodes[BASELINE] = stack.enter_context(start(code=code))
         if program:
-            nodes[ANVIL] = stack.enter_context(running_anvil(program))
+            block_time_s = block_ms / 1_000 if block_ms else BLOCK_TIME_S
+            nodes[ANVIL] = stack.enter_context(running_anvil(program, block_time_s=block_time_s))
             title += f", and {nodes[ANVIL].call('web3_clientVersion')}"
         measured = {load: _measure(results, nodes, rounds, load) for load in loads}
     title += f", {rounds} round{'s' * (rounds > 1)}"
     _show(results, f"CPU µs each: {title}", measured, partial(costs, baseline=baseline))
     _show(results, f"rates: {title}", measured, rates)
     if wallets := {load: runs for load, runs in measured.items() if load.waits_for_blocks}:
-        _show(results, "time to a receipt, median ms", wallets, partial(waits, baseline=baseline))
+        _show(results, "time to an answer, median ms", wallets, partial(waits, baseline=baseline))
+    names = {OURS: "QuarkParsec", BASELINE: baseline or "", ANVIL: "anvil"}
+    for load, runs in measured.items():
+        if runs[OURS][0].counts:
+            headings = "", *(names[node] for node in runs)
+            results.show(f"for each transaction: {load.name}", headings, requests(runs))
 
 
 def _measure(results: Results, nodes: Mapping[str, Node], rounds: int, load: Load) -> Rounds:
@@ -140,13 +167,24 @@ def _compared(
     return cells
 
 
+def requests(runs: Rounds) -> list[list[str]]:
+    """Return a row for each method that a library has asked, with its mean count on each node."""
+    counted = [[burst.counts or {} for burst in own] for own in runs.values()]
+    methods = sorted({method for own in counted for counts in own for method in counts})
+    return [
+        [method, *(f"{fmean(counts.get(method, 0) for counts in own):.2f}" for own in counted)]
+        for method in methods
+    ]
+
+
 def rates(runs: Rounds) -> dict[str, str]:
-    """Return our rate, our longest wait in any round, and anvil's rate, by heading."""
+    """Return our rate, our longest wait in any round, and the other nodes' rates, by heading."""
     longest_ms = max(burst.latency.max_ms for burst in runs[OURS] if burst.latency)
     cells = {
         "QuarkParsec/s": summary(burst.per_s for burst in runs[OURS]),
         "longest wait, ms": f"{longest_ms:,.0f}",
     }
-    if ANVIL in runs:
-        cells["anvil/s"] = summary(burst.per_s for burst in runs[ANVIL])
+    for node, heading in (BASELINE, "baseline/s"), (ANVIL, "anvil/s"):
+        if node in runs:
+            cells[heading] = summary(burst.per_s for burst in runs[node])
     return cells

@@ -12,9 +12,13 @@ from typing import Final, NamedTuple
 
 from rich.progress import Progress
 
+from benchmarks.anvil import calls
+from benchmarks.anvil.calls import SEND_AND_WAIT
+from benchmarks.anvil.libraries import LIBRARIES, prepare_users
 from benchmarks.cpu_time import US_PER_S, cpu_meter
 from benchmarks.local_cluster import Node
-from benchmarks.reads import IN_FLIGHT, Holders, Inquiry, Served, ask_many, create_holders
+from benchmarks.ordinary.dapps import Coin, Dapp, Safes, Swaps
+from benchmarks.reads import IN_FLIGHT, Burst, Holders, Inquiry, Served, ask_many, create_holders
 from cluster.access.rpc_client import CALLS_PER_BATCH, RpcClient
 from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
 from cluster.commands.loadtest.payments import Transfers
@@ -29,7 +33,6 @@ from quarkparsec.errors import Rejected
 from quarkparsec.types import Recipient
 
 SEND: Final = "eth_sendRawTransaction"
-SEND_AND_WAIT: Final = "eth_sendRawTransactionSync"
 
 SENDERS: Final = 100
 BATCHES: Final = {1: 5, CALLS_PER_BATCH: 1}
@@ -41,9 +44,25 @@ LONE_WRITES: Final = {
 }
 """The title, the method, the number of clients, and by what a burst is divided."""
 LONE_READS: Final = {"balance": Inquiry.BALANCE, "call": Inquiry.CALL}
-CHOICES: Final = ("reads", "lone", *LONE_WRITES, *LONE_READS)
-
-Burst = Callable[[], Served]
+DAPP_READS: Final[dict[str, tuple[calls.Asking, int]]] = {
+    "eth_getBalance": (calls.balances, 1),
+    "balanceOf": (calls.token_balances, 1),
+    "balanceOf, spread": (partial(calls.token_balances, is_spread=True), 1),
+    "estimate of a transfer": (partial(calls.estimates, Coin), 2),
+    "estimate of a transfer, spread": (partial(calls.estimates, Coin, is_spread=True), 2),
+    "estimate of a Safe's transfer": (partial(calls.estimates, Safes), 5),
+    "an old receipt": (calls.old_receipts, 1),
+    "500,000 gas of arithmetic": (partial(calls.heavy_calls, 0), 5),
+    "500,000 gas of hashes": (partial(calls.heavy_calls, 1), 10),
+    "a call that reads 2,000 slots": (partial(calls.heavy_calls, 2), 20),
+}
+"""What a lone client asks of dapps, and by what a burst is divided."""
+FLOODS: Final = {"arithmetic": 0, "hashes": 1, "reads": 2}
+"""The heavy contract that each flood calls."""
+SENT: Final[dict[str, type[Dapp]]] = {"transfers": Coin, "swaps": Swaps}
+"""The transactions of the libraries' users."""
+USUAL: Final = ("reads", "lone")
+CHOICES: Final = (*USUAL, *LONE_WRITES, *LONE_READS, "dapps", "after-blocks", "floods", *LIBRARIES)
 
 
 class BurstSizes(NamedTuple):
@@ -51,6 +70,7 @@ class BurstSizes(NamedTuple):
 
     questions: int
     singles: int
+    users: int
 
 
 class Load(NamedTuple):
@@ -64,12 +84,12 @@ class Load(NamedTuple):
     prepare: Callable[[Node, int, int], Burst]
     """Sets a node up, given the size and the number of the bursts."""
     waits_for_blocks: bool = False
-    """Whether each request waits for a block. That leaves anvil out, since only its block time would be measured."""
+    """Whether its client waits for blocks. That leaves anvil out, since only its block time would be measured."""
 
 
 def chosen_loads(only: Sequence[str], sizes: BurstSizes) -> Iterator[Load]:
-    """Yield the loads that `only` names, or all."""
-    chosen = set(only or CHOICES)
+    """Yield the loads that `only` names, or the usual ones."""
+    chosen = set(only or USUAL)
     if "reads" in chosen:
         for is_new, query, batch in product((False, True), Inquiry, BATCHES):
             name = f"{query}, never the same" if is_new else query
@@ -83,6 +103,33 @@ def chosen_loads(only: Sequence[str], sizes: BurstSizes) -> Iterator[Load]:
         if chosen & {key, "lone"}:
             name = f"one client's {query}, never the same"
             yield Load(name, 1, sizes.singles, partial(_prepare_reads, query, True, 1, 1))
+    yield from _loads_of_dapps(chosen, sizes)
+
+
+def _loads_of_dapps(chosen: set[str], sizes: BurstSizes) -> Iterator[Load]:
+    for name, (asking, divisor) in DAPP_READS.items():
+        if "dapps" in chosen:
+            yield Load(
+                name, 1, max(1, sizes.singles // divisor), partial(calls.prepare_idle, asking, 1)
+            )
+        if "dapps" in chosen and name.startswith("balanceOf"):
+            size = CALLS_PER_BATCH * max(1, sizes.singles // 20)
+            yield Load(
+                name, CALLS_PER_BATCH, size, partial(calls.prepare_idle, asking, CALLS_PER_BATCH)
+            )
+        if "after-blocks" in chosen:
+            reading = partial(calls.prepare_after_blocks, asking)
+            yield Load(f"{name}, after a block", 1, max(1, sizes.singles // 20), reading, True)
+    if "floods" in chosen:
+        others = {"a receipt": None, "balanceOf": calls.token_balances}
+        for flood, other in product(FLOODS, others):
+            flooding = partial(calls.prepare_flood, FLOODS[flood], others[other])
+            yield Load(
+                f"{other} in a flood of {flood}", 1, max(1, sizes.singles // 5), flooding, True
+            )
+    for library, (name, dapp) in product(LIBRARIES, SENT.items()):
+        if library in chosen:
+            yield Load(f"{library}, {name}", 1, sizes.users, partial(prepare_users, library, dapp))
 
 
 def _prepare_payments(method: str, clients: int, node: Node, size: int, times: int) -> Burst:

@@ -30,14 +30,16 @@ _KEPT: Final = ("balance", "nonce", "code", "storage")
 
 
 @contextmanager
-def running_anvil(program: Path, genesis: bytes | None = None) -> Iterator[Node]:
+def running_anvil(
+    program: Path, genesis: bytes | None = None, block_time_s: float = BLOCK_TIME_S
+) -> Iterator[Node]:
     """Run anvil. With a genesis file of ours, it has that chain's id, accounts and pace."""
     port = free_port()
     with scratch_folder() as folder:
         chain = (
             _chain_options(orjson.loads(genesis), folder)
             if genesis
-            else ("--block-time", BLOCK_TIME_S)
+            else ("--block-time", block_time_s)
         )
         # It writes old states there, and would leave them in the user's home.
         cache = "--cache-path", folder / "cache"

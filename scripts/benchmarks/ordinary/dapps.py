@@ -65,10 +65,13 @@ class Dapp(ABC):
     backlog_max: ClassVar[int | None] = None
     """The most transactions that may wait, if few txpools get them all. Each holds 16,384."""
 
-    def __init__(self, users: Sequence[Recipient], *, is_spread: bool = False) -> None:
+    def __init__(
+        self, users: Sequence[Recipient], *, is_spread: bool = False, first_nonce: int = 0
+    ) -> None:
         self.set_up: Final[list[list[Action]]] = [[]]
         """The deployer's transactions, in stages. Each waits for the receipts of the one before."""
         self._users: Final = users
+        self._first_nonce: Final = first_nonce
         self._is_spread: Final = is_spread
         self._random: Final = random.Random(1)  # noqa: S311 - it is no secret
         self._deploy()
@@ -96,7 +99,7 @@ class Dapp(ABC):
         may_spread: bool = False,
     ) -> Recipient:
         """Add a contract creation to the set-up, and return the contract's address."""
-        nonce = sum(map(len, self.set_up))
+        nonce = self._first_nonce + sum(map(len, self.set_up))
         listed = (SPREAD_ADDRESS,) if may_spread and self._is_spread else ()
         self.set_up[-1].append(Action(CREATION, gas, call=code + words(*arguments), listed=listed))
         return create_address(DEPLOYER.recipient, nonce)

@@ -9,9 +9,12 @@ from pathlib import Path
 
 import pytest
 from benchmarks.anvil.command import ANVIL, BASELINE, OURS, costs, rates
+from benchmarks.anvil.libraries import LIBRARIES
+from benchmarks.anvil.loads import SENT
 from benchmarks.anvil.program import find_anvil, install_anvil
 from benchmarks.baseline import checked_out
 from benchmarks.local_cluster import running_cluster
+from benchmarks.ordinary.dapps import OnePair
 from benchmarks.reads import Served
 
 from cluster import ROOT
@@ -19,6 +22,7 @@ from cluster.commands.loadtest.report import Latency
 from quarkparsec.errors import InvalidInput, Unavailable
 from tests.needs import HISTORY
 from tests.scripts.benchmarks.small_run import results_of
+from tests.system.clients.toolbox import node_needed
 
 needs_git = HISTORY.unless(shutil.which("git") and (ROOT / ".git").exists())
 
@@ -57,6 +61,26 @@ def test_the_cluster_takes_every_load(tmp_path: Path) -> None:
     assert [list(row) for row in saved["against-anvil"]] == 13 * [["load", "batch", "ours"]]
     lone = [row["ours"][0]["latency"]["samples"] for row in saved["against-anvil"][8:]]
     assert lone == [10, 1, 10, 10, 10]
+
+
+@pytest.mark.processes
+@node_needed
+def test_the_cluster_answers_the_reads_of_dapps_and_the_libraries(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("benchmarks.anvil.calls.FLOOD_S", 0.1)
+    monkeypatch.setitem(SENT, "swaps", OnePair)
+    groups = "--only dapps --only after-blocks --only floods --only viem --only ethers"
+    sizes = "--rounds 1 --singles 2 --users 2 --shards 2"
+    saved = results_of(f"against-anvil --alone {groups} {sizes}", tmp_path)["against-anvil"]
+    assert len(saved) == 32
+    counts = [row["ours"][0]["counts"] for row in saved[-4:]]
+    assert [each["eth_sendRawTransaction"] for each in counts] == [1, 1, 1, 1]
+
+
+def test_the_libraries_are_those_of_the_client_tests() -> None:
+    pinned = json.loads((ROOT / "tests/system/clients/package.json").read_text())["dependencies"]
+    assert LIBRARIES.items() <= pinned.items()
 
 
 @needs_git
