@@ -77,13 +77,13 @@ def heavy_calls(contract: int, node: Node, _count: int) -> Draw:
 
 def prepare_idle(asking: Asking, batch: int, node: Node, size: int, times: int) -> Burst:
     """Return a burst of requests on an idle chain."""
-    draw = _warmed_up(node, asking, size * times)
+    draw = warmed_up(node, asking, size * times)
     return lambda: asyncio.run(ask_many(node, draw, size, batch, clients=1))
 
 
 def prepare_after_blocks(asking: Asking, node: Node, size: int, times: int) -> Burst:
     """Return a burst in which each request follows a block with a transfer. The block's CPU time doesn't count."""
-    draw = _warmed_up(node, asking, size * times)
+    draw = warmed_up(node, asking, size * times)
 
     async def ask(client: RpcClient, transfers: list[Call]) -> Served:
         taken_ms, spent_s = [], 0.0
@@ -108,8 +108,8 @@ def prepare_flood(
 
     That client asks up to `size` times, or without `asking` sends transfers and waits for their receipts.
     """
-    heavy = _warmed_up(node, partial(heavy_calls, contract), 0)
-    quick = asking and _warmed_up(node, asking, size * times)
+    heavy = warmed_up(node, partial(heavy_calls, contract), 0)
+    quick = asking and warmed_up(node, asking, size * times)
 
     async def ask(client: RpcClient, requests: list[Call]) -> Served:
         taken_ms, answered = [], []
@@ -136,7 +136,7 @@ def prepare_flood(
     return lambda: node.run(ask, [quick() for _ in range(size)] if quick else _sends(node, size))
 
 
-def _warmed_up(node: Node, asking: Asking, count: int) -> Draw:
+def warmed_up(node: Node, asking: Asking, count: int) -> Draw:
     """Ask on many connections, and wait: every gateway and sandbox must have loaded what it needs."""
     draw = asking(node, count + IN_FLIGHT)
     asyncio.run(ask_many(node, draw, IN_FLIGHT, 1))

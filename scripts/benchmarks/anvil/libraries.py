@@ -10,6 +10,7 @@ from typing import Final
 import orjson
 
 from benchmarks.anvil.applications import deployed
+from benchmarks.anvil.calls import token_balances, warmed_up
 from benchmarks.cpu_time import US_PER_S, cpu_meter
 from benchmarks.local_cluster import Node
 from benchmarks.npm import run_npm
@@ -28,6 +29,7 @@ TIMEOUT_S: Final = 300
 def prepare_users(library: str, kind: type[Dapp], node: Node, size: int, _times: int) -> Burst:
     """Return a burst in which `size` users send a transaction each. It raises Rejected if one gets no receipt."""
     folder, dapp = _installed(library), deployed(node, kind, size, is_spread=False)
+    warmed_up(node, token_balances, 0)
     keys = [data(wallet_of(user).private_key) for user in range(size)]
     setting = {"library": library, "url": node.url, "chainId": int(node.call("eth_chainId"), 16)}
     command = ["node", "--input-type=module", "--eval", PROGRAM.read_text()]
