@@ -81,6 +81,16 @@ SOURCES: Final = {
         "--rounds 5",
         {"requests": PagePart(("CPU", "time to"), ("anvil", "eth_getBalance", "eth_call"))},
     ),
+    "dapp-reads": Source(
+        "--only dapps --only after-blocks --only floods --alone --gateways 2 --rounds 5",
+        {"dapp-reads": PagePart(("CPU", "time to"))},
+        "against-anvil",
+    ),
+    "libraries": Source(
+        "--only viem --only ethers --shards 1 --slaves 1 --gateways 2 --block-ms 250 --rounds 3",
+        {"libraries": PagePart(("CPU", "for each"), ("in a request",))},
+        "against-anvil",
+    ),
     "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),
     "gas": Source("--slowest 8", {"gas": PagePart(without=("", "ns/gas", "error"))}),
     "replication": Source(
