@@ -51,9 +51,11 @@ def answer_in_sandbox(
     if isinstance(query, Simulate):
         return _run_with_reconnaissance(chain, reader, query, start_timer)
     function = query.client, query.shard_count, query.call.to, query.call.data[:SELECTOR_BYTES]
-    reader.prefetch(reader.kept.used.get(function) or {})
+    epoch, used = reader.kept.used.get(function) or (reader.epoch, {})
+    if epoch != reader.epoch:
+        reader.prefetch(used)
     answer = _run_with_reconnaissance(chain, reader, query, start_timer)
-    reader.kept.used.put(function, reader.used)
+    reader.kept.used.put(function, (reader.epoch, reader.used))
     return answer
 
 

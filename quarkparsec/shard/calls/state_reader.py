@@ -1,7 +1,8 @@
 """The reader from which a sandbox's calls and traces get accounts, words and codes.
 
 A row comes from the sandbox's memory, from the database of the query's *own* shard, or from another shard. A sandbox
-keeps a row for the block at which it was read, as a gateway does (`block_rows`).
+keeps a word under its contract's storage root, as it keeps a code under its hash, and any other row for the block at
+which it was read. So nothing is ever invalidated.
 
 Within `deferring_reads` (used by `reconnaissance`), a row that isn't kept gets an empty placeholder, and is recorded
 as missing. At the end, the missing rows are fetched in bulk from each shard. Only real responses are kept, so a wrong
@@ -34,7 +35,7 @@ from quarkparsec.shard.queries.accounts import (
     ReadAccounts,
 )
 from quarkparsec.shard.queries.query import Query, Result
-from quarkparsec.state.account import Account
+from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.copies import account_of
 from quarkparsec.state.place import Place
 from quarkparsec.state.spreading import part_of
@@ -58,6 +59,9 @@ REPEATED_FUNCTIONS_MAX: Final = 4
 """The functions whose rows a sandbox remembers for their next call. Each may take some megabytes."""
 
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
+
+_UNTRUE_ROOTS: Final = (EMPTY_TRIE_ROOT, UNSEALED_ROOT)
+"""Forwarding pointers and joined predeploys show these, whatever their storage is."""
 
 
 class AskAny(Protocol):
@@ -100,10 +104,12 @@ class KeptRows:
 
     def __init__(self) -> None:
         self.codes: Final[Cache[Hash32, bytes]] = Cache(CODE_CACHE_MAX)
-        self.rows: Final[Cache[tuple[Row, Epoch, int], tuple[Any]]] = Cache(KNOWN_ROWS_MAX)
-        """By row, block and number of shards: the account or None, or the word."""
-        self.used: Final[Cache[object, dict[Row, ShardKey]]] = Cache(REPEATED_FUNCTIONS_MAX)
-        """The rows that the latest calls have read, by client and function (`reconnaissance`)."""
+        self.rows: Final[Cache[tuple[Row, object], tuple[Any]]] = Cache(KNOWN_ROWS_MAX)
+        """By row and version (`StateReader._version`): the account or None, or the word."""
+        self.used: Final[Cache[object, tuple[Epoch, dict[Row, ShardKey]]]] = Cache(
+            REPEATED_FUNCTIONS_MAX
+        )
+        """The block and the rows that the latest calls have read, by client and function (`reconnaissance`)."""
 
 
 class StateReader:
@@ -134,6 +140,9 @@ class StateReader:
         """All rows that this query has loaded. `kept` may be too small to hold them."""
         self.used: Final[dict[Row, ShardKey]] = {}
         """The rows that this query has read, with the shard keys under which to request them."""
+        self._block: Final = self.epoch, shard_count
+        self._storage_roots: Final[dict[bytes, Hash32]] = {}
+        """By the prefix of their words, the true roots of the contracts that have been read."""
         self._codes: Final[dict[Hash32, bytes]] = {}
         self._code_bytes = 0
         self._owners: Final[dict[Hash32, tuple[Recipient, ShardId, ShardKey]]] = {}
@@ -198,10 +207,15 @@ class StateReader:
         return BlockStore(self.snapshot).root_hash(number)
 
     def prefetch(self, rows: Mapping[Row, ShardKey]) -> None:
-        """Fetch in bulk those of `rows` that aren't kept for this block. Errors are ignored."""
-        at, kept = (self.epoch, self._shard_count), self.kept.rows
-        wanted = {row: key for row, key in rows.items() if not kept.get((row, *at))}
-        self._fetch(wanted, with_code=False)
+        """Fetch in bulk those of `rows` that aren't kept. Errors are ignored."""
+        for table in ACCOUNT, STORAGE:  # the accounts show which words have changed
+            wanted = {
+                row: key
+                for row, key in rows.items()
+                if row[1][0] == table[0] and not self._load_kept(row, key)
+            }
+            self._fetch(wanted, with_code=False)
+        self.used.clear()
         self.rows.clear()  # so that `used` gets only those that are read again
 
     def code(self, code_hash: Hash32) -> bytes:
@@ -280,13 +294,27 @@ class StateReader:
                 self._store((shard_id, ACCOUNT + recipient), entry)
 
     def _load_kept(self, row: Row, key: ShardKey) -> bool:
-        """Copy `row` into `rows` if it is kept for this block. Return whether `rows` has it."""
+        """Copy `row` into `rows` if it is kept. Return whether `rows` has it."""
         self.used[row] = key
-        kept = self.kept.rows.get((row, self.epoch, self._shard_count))
+        kept = self.kept.rows.get((row, self._version(row)))
         if kept is None:
             return row in self.rows
-        (self.rows[row],) = kept
+        (self.rows[row],) = (value,) = kept
+        if type(value) is Account:
+            self._note_root(row, value)
         return True
+
+    def _version(self, row: Row) -> object:
+        """Return what determines the value of `row`: its contract's storage root if it is a word and that is known,
+        and otherwise the block."""
+        return self._storage_roots.get(row[1][:_SLOT_START], self._block)
+
+    def _note_root(self, row: Row, entry: Account) -> None:
+        if (
+            entry.storage_root not in _UNTRUE_ROOTS
+            and entry.shard_key % self._shard_count == row[0]
+        ):
+            self._storage_roots[STORAGE + row[1][len(ACCOUNT) :]] = entry.storage_root
 
     def _try_defer(self, row: Row, key: ShardKey) -> bool:
         """Record `row` as missing if its read is to be deferred. Return whether the caller must use a placeholder."""
@@ -307,7 +335,9 @@ class StateReader:
 
     def _store(self, row: Row, value: Account | int | None) -> None:
         self.rows[row] = value
-        self.kept.rows.put((row, self.epoch, self._shard_count), (value,))
+        self.kept.rows.put((row, self._version(row)), (value,))
+        if type(value) is Account:
+            self._note_root(row, value)
 
     def _store_code(self, code_hash: Hash32, code: bytes) -> None:
         self.kept.codes.put(code_hash, code)

@@ -38,6 +38,13 @@ def a_sandbox_keeps_rows_over_a_block(patch):
     )
 
 
+def a_sandbox_keeps_words_over_a_change_of_their_root(patch):
+    def same_root(reader, row, _entry):
+        reader._storage_roots[STORAGE + row[1][1:]] = b""
+
+    patch.setattr(StateReader, "_note_root", same_root)
+
+
 def a_gateway_keeps_rows_over_a_block(patch):
     start = BlockRows.__init__
 
@@ -63,7 +70,7 @@ def caching_stand_ins(patch, table, value):
 
     def and_cached(reader, row, key):
         if (stands_in := is_put_off(reader, row, key)) and row[1].startswith(table):
-            reader.kept.rows.put((row, reader.epoch, reader.place.shard_count), (value,))
+            reader.kept.rows.put((row, reader._version(row)), (value,))
         return stands_in
 
     patch.setattr(StateReader, "_try_defer", and_cached)
@@ -86,6 +93,7 @@ IN_A_SANDBOX = Symptom("^a (sandbox's .*|block's trace) differs")
 IN_A_GATEWAY = Symptom("^a gateway's .* differs")
 PLANTS = {
     a_sandbox_keeps_rows_over_a_block: IN_A_SANDBOX,
+    a_sandbox_keeps_words_over_a_change_of_their_root: IN_A_SANDBOX,
     a_stand_in_is_cached_as_an_account: IN_A_SANDBOX,
     a_stand_in_is_cached_as_a_word: IN_A_SANDBOX,
     a_gateway_keeps_rows_over_a_block: IN_A_GATEWAY,
