@@ -48,6 +48,10 @@ _ATTEMPT_S_MIN: Final = 1e-6
 SLICE_S: Final = 0.003
 """After attempts have taken so long, the event loop handles other requests first."""
 
+LONG_ATTEMPT_S: Final = 0.001
+"""After an attempt of this length, the waiting calls rest for as long. Another client's request needs several
+iterations of the event loop, and would otherwise meet such an attempt in each."""
+
 ROUNDS_MAX: Final = 24
 """The attempts at one call. A swap at a cold gateway takes about 12, and later ones 2 or 3."""
 
@@ -114,6 +118,8 @@ class LocalCalls:
         self._heavy: Final = HeavyCalls()
         self._turns: Final[CallTurns[_Job]] = CallTurns()
         self._slice_used_s = 0.0
+        self._needs_rest = self._is_resting = False
+        """Whether this slice had a long attempt, and whether the waiting calls rest after one."""
         self._began_s = self._cpu_end_s = 0.0
         """When the current attempt began, and the CPU time at which it must end; 0 until that is measured."""
 
@@ -157,16 +163,29 @@ class LocalCalls:
         """Attempt `job` now or in its turn, or leave it to a sandbox unless it `has_rows`."""
         if not has_rows:
             _end(job, None)
-        elif self._slice_used_s >= SLICE_S:
+        elif self._is_slice_over() or (self._is_resting and self._turns.has(job.group.client)):
             self._turns.add(job.group.client, job)
         else:
             self._attempt(job)
 
+    def _is_slice_over(self) -> bool:
+        return self._needs_rest or self._slice_used_s >= SLICE_S
+
     def _begin_slice(self) -> None:
-        """Begin the slice of this iteration of the event loop, with the attempts that wait."""
-        self._slice_used_s = 0.0
-        while self._turns and (before_s := self._slice_used_s) < SLICE_S:
-            client, job = self._turns.pop()
+        """Begin the slice of this iteration of the event loop, with the attempts that wait, unless those must rest."""
+        needs_rest, self._needs_rest, self._slice_used_s = self._needs_rest, False, 0.0
+        if self._is_resting:
+            return
+        if needs_rest and self._turns:
+            self._is_resting = True
+            self._loop.call_later(LONG_ATTEMPT_S, self._take_turns)
+        else:
+            self._take_turns()
+
+    def _take_turns(self) -> None:
+        self._is_resting = False
+        while self._turns and not self._is_slice_over():
+            before_s, (client, job) = self._slice_used_s, self._turns.pop()
             self._attempt(job)
             self._turns.charge(client, 1000 * (self._slice_used_s - before_s))
 
@@ -186,6 +205,8 @@ class LocalCalls:
             group.done.set_exception(error)
         used_s = monotonic() - self._began_s + _ATTEMPT_S_MIN
         self._slice_used_s += used_s
+        if used_s >= LONG_ATTEMPT_S:
+            self._needs_rest = True
         # On a busy machine, the process may have waited for a core meanwhile.
         job.used_s += used_s if used_s < 2 * ATTEMPT_S_MAX else 2 * ATTEMPT_S_MAX
         if isinstance(outcome, list):

@@ -45,6 +45,10 @@ class CallTurns(Generic[Call]):
     def __bool__(self) -> bool:
         return bool(self._heap)
 
+    def has(self, client: str) -> bool:
+        """Return whether `client` has had its share of the present virtual time, so that its next call must wait."""
+        return self._ends_ms.get(client, 0) > self._now_ms + QUICK_MS
+
     def add(self, client: str, call: Call) -> None:
         start_ms = max(self._now_ms, self._ends_ms.get(client, 0))
         self._ends_ms[client] = start_ms + QUICK_MS

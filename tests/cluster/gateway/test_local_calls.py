@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Coroutine, Sequence
+from itertools import count
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -277,6 +278,22 @@ def test_a_quick_call_overtakes_the_waiting_calls_of_another_client(tmp_path, mo
         calls = [CALL._replace(client="flood")] * 50 + [CALL._replace(client="quick")]
         await asyncio.gather(*[node.call(each, 0) for each in calls])
         assert [attempt[-1].client for attempt in attempts].index("quick") == 2
+
+    play(tmp_path, "STOP", scene)
+
+
+def test_waiting_calls_rest_after_a_long_one_while_another_client_goes_on(tmp_path, monkeypatch):
+    async def scene(node, *_) -> None:
+        await node.call(CALL, 0)
+        readings = count(step=local_calls.LONG_ATTEMPT_S * 1.1)
+        monkeypatch.setattr(local_calls, "monotonic", readings.__next__)
+        attempts = spy(monkeypatch, LightCalls, "attempt")
+        flood = asyncio.gather(*[node.call(CALL._replace(client="flood"), 0) for _ in range(20)])
+        for _ in range(10):  # the steady loop's clock stands still meanwhile
+            await asyncio.sleep(0)
+        await node.call(CALL._replace(client="quick"), 0)
+        assert [attempt[-1].client for attempt in attempts] == ["flood", "quick"]
+        assert await flood == [b""] * 20
 
     play(tmp_path, "STOP", scene)
 
