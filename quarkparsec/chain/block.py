@@ -478,7 +478,7 @@ class RootBlock:
             max([header.gas_used * limit // header.gas_limit for header in headers], default=0)
         )
 
-    @property
+    @cached_property
     def number(self) -> Epoch:
         return self.header.number
 

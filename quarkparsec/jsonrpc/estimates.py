@@ -56,33 +56,37 @@ async def estimate_regardless_of_funds(node: Node, priced: CallMessage, epoch: E
     """Estimate the gas of `priced`, whose price the node has chosen, even if its sender can't pay for the gas yet.
     Raises Rejected.
     """
-    sender = await node.account(priced.sender, epoch)
+    try:
+        outcome: Gas | Rejected = await node.estimate_gas(priced, epoch)
+    except Rejected as error:
+        outcome = error.with_traceback(None)  # or it would form a cycle with this frame
+    sender = await node.account(priced.sender, epoch)  # the estimate has fetched it
     balance = sender.balance if sender else 0
     most = rules_in_force(node.head().next_rules, node.first_rules).transaction_gas_limit
     plenty = min(most, priced.gas_limit)
-    fee, free = plenty * priced.max_fee_per_gas, _at_price(priced, 0)
-    funded = priced
-    if priced.value <= balance < priced.value + fee:
-        funded = _with_balance(priced, balance + fee)
-        with suppress(Rejected):
-            gas = await node.estimate_gas(priced, epoch)
-            if gas == TRANSACTION_GAS or is_wallet(priced, sender):
-                return gas
+    fee = plenty * priced.max_fee_per_gas
+    is_short = priced.value <= balance < priced.value + fee
+    if not isinstance(outcome, Rejected):
+        if is_short and outcome != TRANSACTION_GAS and not is_wallet(priced, sender):
             with suppress(Rejected):
-                funded_gas = await node.estimate_gas(funded, epoch)
+                funded_gas = await node.estimate_gas(_with_balance(priced, balance + fee), epoch)
                 # No funding satisfies a contract that burns whatever it gets.
                 if _is_clearly_below(funded_gas, plenty):
-                    return max(gas, funded_gas)
-            return gas
+                    return max(outcome, funded_gas)
+        return outcome
+    free = _at_price(priced, 0)
+    if is_short:
         if is_wallet(priced, sender):
             # This raises if the wallet's own ether can't cover its payments.
             await node.estimate_gas(free, epoch)
-    try:
-        return await node.estimate_gas(funded, epoch)
-    except (CallFailed, ExecutionReverted):
-        raise
-    except Rejected:  # such as a fee cap that waits for the base fee to fall
-        return await node.estimate_gas(free, epoch)
+        try:
+            return await node.estimate_gas(_with_balance(priced, balance + fee), epoch)
+        except Rejected as error:
+            outcome = error.with_traceback(None)
+    if isinstance(outcome, CallFailed | ExecutionReverted):
+        raise outcome
+    # The fee cap may wait for the base fee to fall.
+    return await node.estimate_gas(free, epoch)
 
 
 def _is_clearly_below(gas: int, other_gas: int) -> bool:

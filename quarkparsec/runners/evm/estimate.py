@@ -22,7 +22,6 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import suppress
 from functools import partial, reduce
 from itertools import pairwise
 from operator import or_
@@ -268,9 +267,11 @@ class _Estimator:
     def _try(self, gas_limit: int, bought: int) -> Trial | None:
         """Run the call, or return the cached run. Returns None if `gas_limit` is below the intrinsic gas."""
         if (key := self._key(gas_limit, bought)) not in self._trials:
-            with suppress(GasTooLow):
+            try:
                 self._trials[key] = self._runner.run(self._block, gas_limit, bought)
-        return self._trials.get(key)
+            except GasTooLow:
+                return None
+        return self._trials[key]
 
     def _key(self, gas_limit: int, bought: int) -> tuple[int, int]:
         return gas_limit, bought * self._wanted.max_fee_per_gas

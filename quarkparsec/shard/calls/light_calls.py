@@ -40,10 +40,12 @@ from quarkparsec.shard.calls.execution import (
     to_answer,
 )
 from quarkparsec.shard.calls.messages import ChainParameters, SandboxResponse, TooHeavy
+from quarkparsec.shard.calls.overriding import BALANCE_MAX
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, Slot, Wei, home_key, shard_of
+from quarkparsec.wire.amounts import from_amount
 from quarkparsec.wire.envelope import to_failure
-from quarkparsec.wire.overrides import NO_OVERRIDES, Overrides
+from quarkparsec.wire.overrides import NO_OVERRIDES, AccountOverride, Overrides
 from quarkparsec.wire.queries import (
     BlockEnvironment,
     CallResponse,
@@ -161,6 +163,8 @@ class _HostTrials:
         runner.begin(setting.state, setting.described, setting.world)
 
     def funds(self) -> int:
+        if overridden := self._call.overrides.accounts:
+            return min(from_amount(overridden[0].balance or b""), BALANCE_MAX)
         sender = ClusterState(self._state.rows).account(self._call.sender)
         return sender.balance if sender else 0
 
@@ -256,7 +260,8 @@ class LightCalls:
         if isinstance(query, CallMessage):
             if kind is EstimateGas:  # a method asks next whether the sender is a wallet with code
                 rows.entry(query.sender, home_key(query.sender))
-            is_plain = query.to and query.key is None and query.overrides is NO_OVERRIDES
+            is_plain = query.to and query.key is None
+            is_plain = is_plain and (query.overrides is NO_OVERRIDES or _only_funds_sender(query))
             has_more = (
                 query.access_list or query.authorizations or len(query.data) > _DATA_BYTES_MAX
             )
@@ -294,6 +299,14 @@ class LightCalls:
         rows.place = rows.place._replace(shard_id=query.shard_id)
         stop = partial(_stop_at_guess, rows)
         return run_call_query(self._chain, rows, query, self._out_of_time, setting.block, stop)
+
+
+def _only_funds_sender(call: CallMessage) -> bool:
+    """Return whether the overrides of `call` set its sender's balance, and nothing else. No ordinary call reads that."""
+    accounts = call.overrides.accounts
+    balance = accounts[0].balance if accounts else None
+    only_balance = Overrides((AccountOverride(call.sender, balance=balance),))
+    return balance is not None and call.overrides == only_balance
 
 
 def _stop_at_guess(rows: BlockRows) -> None:

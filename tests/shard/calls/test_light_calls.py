@@ -86,6 +86,15 @@ def test_a_transfer_between_unknown_holders_takes_one_fetch_and_two_runs(
         on_journal.clear()
 
 
+def test_an_override_of_the_senders_balance_needs_no_journal(monkeypatch):
+    token, on_journal = Token(TRANSFER), spy(monkeypatch, journal_call, "_run")
+    query = query_of(1, EstimateGas, max_fee_per_gas=to_amount(10**18))
+    funded = Overrides((AccountOverride(SENDER, balance=to_amount(10**30)),))
+    answer = token.in_gateway(query := replace(query, overrides=funded))
+    assert (answer.error, on_journal) == ("", [])
+    assert answer == token.as_in_gateway(query)
+
+
 def test_known_rows_are_not_fetched_again_within_their_block():
     token = Token()
     token.in_gateway(query_of(1))
@@ -285,8 +294,11 @@ def compare_generated(seed):
             message(SENDER, to, cluster.key_of(to), **fields),
             [ReadOnlyCall, EstimateGas],
         )
+        funds = to_amount(dice.choice((0, 10**14, 10**18, 2**256 - 1)))
+        funded = Overrides((AccountOverride(SENDER, balance=funds),))
+        overrides = funded if dice.random() < 0.15 else NO_OVERRIDES
         for kind in kinds + [ListAccesses] * (dice.random() < 0.1):
-            query = kind(cluster.key_of(to) % 4, 4, call, environment, "")
+            query = kind(cluster.key_of(to) % 4, 4, call, environment, "", overrides)
             try:
                 answer = cluster.in_gateway(query)
             except TooHeavy:
