@@ -261,7 +261,7 @@ class LightCalls:
             if kind is EstimateGas:  # a method asks next whether the sender is a wallet with code
                 rows.entry(query.sender, home_key(query.sender))
             is_plain = query.to and query.key is None
-            is_plain = is_plain and (query.overrides is NO_OVERRIDES or _only_funds_sender(query))
+            is_plain = is_plain and (query.overrides == NO_OVERRIDES or _only_funds_sender(query))
             has_more = (
                 query.access_list or query.authorizations or len(query.data) > _DATA_BYTES_MAX
             )

@@ -221,6 +221,22 @@ def test_concurrent_requests_share_one_message_for_each_shard(tmp_path, monkeypa
     play(tmp_path, f"0 CALLDATALOAD SLOAD {returning(1)}", scene)
 
 
+@pytest.mark.parametrize("method", ["eth_call", "eth_estimateGas", "eth_fillTransaction"])
+def test_a_wallets_request_about_an_ordinary_contract_needs_no_journal(
+    tmp_path, monkeypatch, method
+):
+    async def scene(node, *_) -> None:
+        on_journal = spy(monkeypatch, LightCalls, "_run_on_journal")
+        service = Service(node, METHODS, together=together, report_fault=pytest.fail)
+        client = Client("127.0.0.1", lambda _: True, lambda _: True, asyncio.Semaphore(4))
+        call = {"from": data(USERS[0]), "to": data(PLACED), "data": "0x01"}
+        body = orjson.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": [call]})
+        assert "result" in orjson.loads(await service.handle(body, client))
+        assert (on_journal, node.call_counts) == ([], {"gateway": 1, "sandbox": 0})
+
+    play(tmp_path, "1 0 SSTORE", scene)
+
+
 def test_calls_that_revert_need_no_sandbox(tmp_path) -> None:
     async def scene(node, *_) -> None:
         calls = [CALL._replace(data=bytes(size)) for size in range(7)]
