@@ -2,7 +2,7 @@
 
 Each call is attempted, gets the rows that it lacks, and is attempted again. A call is left to a sandbox if it is
 heavy, if it needs too many rows or rounds, or if a row doesn't come: a sandbox can wait for shards, and names the
-fault. Attempts take turns, and only a slice of each iteration of the loop (`jsonrpc.gateway.call_scheduling`).
+fault. Attempts take turns, and only a share of the time (`jsonrpc.gateway.call_scheduling`).
 
 The EVM is loaded in the background. Until then, and without the native interpreter, all calls go to sandboxes.
 """
@@ -42,15 +42,8 @@ ATTEMPT_S_MAX: Final = 0.003
 _UNMEASURED_S: Final = 0.000_3
 """Reading the CPU time takes a system call, so it is counted only after an attempt has lasted so long."""
 
-_ATTEMPT_S_MIN: Final = 1e-6
-"""Added to each attempt, so that one always shows in its slice, however coarse the clock is."""
-
-SLICE_S: Final = 0.003
-"""After attempts have taken so long, the event loop handles other requests first."""
-
-LONG_ATTEMPT_S: Final = 0.001
-"""After an attempt of this length, the waiting calls rest for as long. Another client's request needs several
-iterations of the event loop, and would otherwise meet such an attempt in each."""
+_PAUSE_S_MIN: Final = 0.001
+"""The event loop rounds timers to milliseconds."""
 
 ROUNDS_MAX: Final = 24
 """The attempts at one call. A swap at a cold gateway takes about 12, and later ones 2 or 3."""
@@ -93,7 +86,7 @@ class _Job(Struct):
     call: CallMessage | Simulate
     rounds: int = 0
     rows: int = 0
-    used_s: float = 0.0
+    used_ms: float = 0.0
 
     @property
     def function(self) -> bytes:
@@ -117,9 +110,6 @@ class LocalCalls:
         self._load_timer: Final = self._loop.call_later(LOAD_DELAY_S, self.load)
         self._heavy: Final = HeavyCalls()
         self._turns: Final[CallTurns[_Job]] = CallTurns()
-        self._slice_used_s = 0.0
-        self._needs_rest = self._is_resting = False
-        """Whether this slice had a long attempt, and whether the waiting calls rest after one."""
         self._began_s = self._cpu_end_s = 0.0
         """When the current attempt began, and the CPU time at which it must end; 0 until that is measured."""
 
@@ -161,41 +151,31 @@ class LocalCalls:
 
     def _schedule(self, job: _Job, has_rows: bool = True, _error: str = "") -> None:
         """Attempt `job` now or in its turn, or leave it to a sandbox unless it `has_rows`."""
+        turns = self._turns
         if not has_rows:
             _end(job, None)
-        elif self._is_slice_over() or (self._is_resting and self._turns.has(job.group.client)):
-            self._turns.add(job.group.client, job)
+        elif turns:
+            turns.add(job.group.client, job)
+        elif (pause_ms := turns.pause_ms(monotonic() * 1000)) > 0:
+            turns.add(job.group.client, job)
+            self._loop.call_later(max(pause_ms / 1000, _PAUSE_S_MIN), self._take_turns)
         else:
             self._attempt(job)
-
-    def _is_slice_over(self) -> bool:
-        return self._needs_rest or self._slice_used_s >= SLICE_S
-
-    def _begin_slice(self) -> None:
-        """Begin the slice of this iteration of the event loop, with the attempts that wait, unless those must rest."""
-        needs_rest, self._needs_rest, self._slice_used_s = self._needs_rest, False, 0.0
-        if self._is_resting:
-            return
-        if needs_rest and self._turns:
-            self._is_resting = True
-            self._loop.call_later(LONG_ATTEMPT_S, self._take_turns)
-        else:
-            self._take_turns()
 
     def _take_turns(self) -> None:
-        self._is_resting = False
-        while self._turns and not self._is_slice_over():
-            before_s, (client, job) = self._slice_used_s, self._turns.pop()
-            self._attempt(job)
-            self._turns.charge(client, 1000 * (self._slice_used_s - before_s))
+        """Attempt the waiting calls for as long as there is time. This is scheduled whenever any wait."""
+        turns = self._turns
+        while turns:
+            if (pause_ms := turns.pause_ms(monotonic() * 1000)) > 0:
+                self._loop.call_later(max(pause_ms / 1000, _PAUSE_S_MIN), self._take_turns)
+                return
+            self._attempt(turns.pop()[1])
 
     def _attempt(self, job: _Job) -> None:
         """Run `job` once. Then end it, or fetch the rows that it lacks."""
         group, outcome = job.group, None
         if group.done.done():  # its client has left
             return
-        if not self._slice_used_s:
-            self._loop.call_soon(self._begin_slice)
         self._began_s, self._cpu_end_s = monotonic(), 0.0
         try:
             outcome = group.light.attempt(group.setting, group.kind, job.call)
@@ -203,12 +183,10 @@ class LocalCalls:
             pass
         except Exception as error:  # noqa: BLE001 its request reports the bug
             group.done.set_exception(error)
-        used_s = monotonic() - self._began_s + _ATTEMPT_S_MIN
-        self._slice_used_s += used_s
-        if used_s >= LONG_ATTEMPT_S:
-            self._needs_rest = True
         # On a busy machine, the process may have waited for a core meanwhile.
-        job.used_s += used_s if used_s < 2 * ATTEMPT_S_MAX else 2 * ATTEMPT_S_MAX
+        used_ms = 1000 * min(monotonic() - self._began_s, 2 * ATTEMPT_S_MAX)
+        self._turns.charge(group.client, used_ms, self._began_s * 1000)
+        job.used_ms += used_ms
         if isinstance(outcome, list):
             self._fetch(job, outcome)
         elif outcome is None:
@@ -229,7 +207,7 @@ class LocalCalls:
             self._state.fetch(job.group.setting.state.rows, missing, partial(self._schedule, job))
 
     def _end_heavy(self, job: _Job) -> None:
-        self._heavy.note(job.group.client, job.function, job.used_s * 1000, monotonic() * 1000)
+        self._heavy.note(job.group.client, job.function, job.used_ms, monotonic() * 1000)
         _end(job, None)
 
     def _check_time(self) -> bool:

@@ -1,8 +1,9 @@
 """Which call a gateway runs next, and which calls it leaves to sandboxes without trying them.
 
-A gateway runs calls on its event loop, for a short slice of each iteration. Calls that don't fit wait in
-`CallTurns`, by start-time fair queueing (Goyal, Vin and Cheng, 1996). So a client's quick call waits for one call of
-others, however many they have sent.
+A gateway runs calls on its event loop, but a token bucket leaves part of the time free: any other request needs
+several iterations of the loop, and would otherwise meet calls in each. Calls that don't fit wait in `CallTurns`, by
+start-time fair queueing (Goyal, Vin and Cheng, 1996). So a client's quick call waits for one call of others, however
+many they have sent.
 
 An attempt at a heavy call is wasted. `HeavyCalls` remembers such functions, and limits what each client can waste.
 """
@@ -18,6 +19,12 @@ from quarkparsec.primitives.duty_cycle import DutyCycle
 
 Call = TypeVar("Call")
 
+SHARE: Final = 0.7
+"""The part of a gateway's time that calls may take. Those of wallets need a quarter."""
+
+SAVED_MS_MAX: Final = 1.5
+"""The bucket's size. As it fills meanwhile, calls can then run for 5 ms without a pause."""
+
 QUICK_MS: Final = 0.05
 """What a call counts as while it waits: about the time of a token's transfer."""
 
@@ -32,9 +39,11 @@ REMEMBERED_MAX: Final = 4_096
 
 
 class CallTurns(Generic[Call]):
-    """The calls that wait for a gateway's event loop."""
+    """The time that a gateway has for calls, and the calls that wait for it."""
 
     def __init__(self) -> None:
+        self._free_at_ms = float("-inf")
+        """When the bucket has been, or will be, at zero."""
         self._heap: Final[list[tuple[float, int, str, Call]]] = []
         self._arrivals: Final = count()
         self._now_ms = 0.0
@@ -45,9 +54,9 @@ class CallTurns(Generic[Call]):
     def __bool__(self) -> bool:
         return bool(self._heap)
 
-    def has(self, client: str) -> bool:
-        """Return whether `client` has had its share of the present virtual time, so that its next call must wait."""
-        return self._ends_ms.get(client, 0) > self._now_ms + QUICK_MS
+    def pause_ms(self, now_ms: float) -> float:
+        """Return how long no call may start. It isn't positive if one may."""
+        return self._free_at_ms - now_ms
 
     def add(self, client: str, call: Call) -> None:
         start_ms = max(self._now_ms, self._ends_ms.get(client, 0))
@@ -59,11 +68,12 @@ class CallTurns(Generic[Call]):
         self._now_ms, _, client, call = heapq.heappop(self._heap)
         return client, call
 
-    def charge(self, client: str, used_ms: float) -> None:
-        """Delay the later calls of `client` by the time that its last call has taken."""
+    def charge(self, client: str, used_ms: float, began_ms: float) -> None:
+        """Take a call's time from the bucket, and delay the later calls of its `client` by as much."""
+        self._free_at_ms = max(self._free_at_ms, began_ms - SAVED_MS_MAX / SHARE) + used_ms / SHARE
         if self._heap and len(self._ends_ms) <= len(self._heap) + REMEMBERED_MAX:
             self._ends_ms[client] = self._ends_ms.get(client, self._now_ms) + used_ms
-        else:
+        elif self._ends_ms:
             self._ends_ms.clear()
 
 

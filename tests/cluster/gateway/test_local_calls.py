@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Coroutine, Sequence
-from itertools import count
+from itertools import cycle
 from pathlib import Path
 from typing import Any
 from unittest.mock import patch
@@ -21,6 +21,7 @@ from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.call_errors import ExecutionReverted
+from quarkparsec.jsonrpc.gateway.call_scheduling import CallTurns
 from quarkparsec.jsonrpc.method import Client
 from quarkparsec.jsonrpc.methods.table import METHODS
 from quarkparsec.jsonrpc.service import Service
@@ -217,7 +218,7 @@ def test_concurrent_requests_share_one_message_for_each_shard(tmp_path, monkeypa
         assert answers[-1].receipt.status == 1
         assert (sorted(message[0] for message in messages), others) == ([0, 1, 2, 3], [])
 
-    monkeypatch.setattr(local_calls, "SLICE_S", PATIENCE_S)
+    monkeypatch.setattr(CallTurns, "pause_ms", lambda *_: 0)
     play(tmp_path, f"0 CALLDATALOAD SLOAD {returning(1)}", scene)
 
 
@@ -289,27 +290,12 @@ def test_an_endless_call_leaves_the_gateway_and_holds_up_no_other(tmp_path, monk
 def test_a_quick_call_overtakes_the_waiting_calls_of_another_client(tmp_path, monkeypatch) -> None:
     async def scene(node, *_) -> None:
         await node.call(CALL, 0)
-        monkeypatch.setattr(local_calls, "SLICE_S", 1e-9)
+        pauses = cycle((0, 1))  # one call after each pause
+        monkeypatch.setattr(CallTurns, "pause_ms", lambda *_: next(pauses))
         attempts = spy(monkeypatch, LightCalls, "attempt")
         calls = [CALL._replace(client="flood")] * 50 + [CALL._replace(client="quick")]
         await asyncio.gather(*[node.call(each, 0) for each in calls])
         assert [attempt[-1].client for attempt in attempts].index("quick") == 2
-
-    play(tmp_path, "STOP", scene)
-
-
-def test_waiting_calls_rest_after_a_long_one_while_another_client_goes_on(tmp_path, monkeypatch):
-    async def scene(node, *_) -> None:
-        await node.call(CALL, 0)
-        readings = count(step=local_calls.LONG_ATTEMPT_S * 1.1)
-        monkeypatch.setattr(local_calls, "monotonic", readings.__next__)
-        attempts = spy(monkeypatch, LightCalls, "attempt")
-        flood = asyncio.gather(*[node.call(CALL._replace(client="flood"), 0) for _ in range(20)])
-        for _ in range(10):  # the steady loop's clock stands still meanwhile
-            await asyncio.sleep(0)
-        await node.call(CALL._replace(client="quick"), 0)
-        assert [attempt[-1].client for attempt in attempts] == ["flood", "quick"]
-        assert await flood == [b""] * 20
 
     play(tmp_path, "STOP", scene)
 

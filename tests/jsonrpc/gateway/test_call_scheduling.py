@@ -2,7 +2,11 @@
 
 import random
 
+import pytest
+
 from quarkparsec.jsonrpc.gateway.call_scheduling import (
+    SAVED_MS_MAX,
+    SHARE,
     SKIPPED_CALLS,
     WASTED_PERCENT,
     CallTurns,
@@ -29,7 +33,7 @@ def test_a_quick_client_waits_for_few_calls_of_any_flood():
         waits, waited = [], 0
         while len(waits) < 50:
             client, took_ms = turns.pop()
-            turns.charge(client, took_ms)
+            turns.charge(client, took_ms, 0)
             turns.add(client, took_ms)
             waited += 1
             if client == "quick":
@@ -45,9 +49,24 @@ def test_clients_that_wait_for_their_answers_get_equal_time():
     for _ in range(3_000):
         client, took_ms = turns.pop()
         used_ms[client] += took_ms
-        turns.charge(client, took_ms)
+        turns.charge(client, took_ms, 0)
         turns.add(client, took_ms)
     assert max(used_ms.values()) < 2 * min(used_ms.values())
+
+
+@pytest.mark.parametrize("took_ms", [0.02, 0.3, 3])
+def test_a_flood_gets_its_share_of_the_time_in_short_stretches(took_ms):
+    turns, now_ms, stretches_ms = CallTurns(), 0, []
+    while now_ms < 1_000:
+        began_ms = now_ms
+        while turns.pause_ms(now_ms) <= 0:
+            turns.charge("flood", took_ms, now_ms)
+            now_ms += took_ms
+        stretches_ms.append(now_ms - began_ms)
+        now_ms += max(turns.pause_ms(now_ms), 1) + 1e-9
+    assert sum(stretches_ms) / now_ms == pytest.approx(SHARE, abs=0.01)
+    assert stretches_ms[0] == pytest.approx(SAVED_MS_MAX / (1 - SHARE), abs=took_ms * 1.01)
+    assert max(stretches_ms) == pytest.approx(stretches_ms[0])
 
 
 def test_a_heavy_function_is_skipped_for_its_client_alone():
