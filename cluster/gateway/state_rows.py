@@ -1,7 +1,8 @@
 """A gateway's reads of the state: the rows of calls, accounts, and pending nonces, all by multi-gets.
 
 An account is read at its home, which has a forwarding pointer if it is a contract that lives elsewhere. So no read
-needs the directory. What a multi-get doesn't bring is asked with a query of its own, which waits for shards that move.
+needs the directory. What a multi-get doesn't bring is asked with a query of its own, which waits for shards that
+move.
 """
 
 from __future__ import annotations

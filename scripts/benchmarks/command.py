@@ -39,5 +39,5 @@ class _Benchmarks(Group):
 @click.group(cls=_Benchmarks)
 def main() -> None:
     """Measure how fast QuarkParsec is."""
-    # The benchmarks count on a gateway inside the master, unless they ask for others.
+    # The benchmarks count on a single gateway process, unless they ask for others.
     os.environ["QUARKPARSEC_CORES"] = "2"

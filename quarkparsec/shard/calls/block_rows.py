@@ -2,9 +2,10 @@
 
 A row is valid for its block only, so nothing is ever invalidated. A code is valid for good, under its hash.
 
-A read never waits. If its row is *missing*, that is recorded, and the read gets a guess: the row's value at an earlier
-block, or else a plausible one. So a run goes on, and names all that it lacks. The gateway fetches those rows together,
-and repeats the run. Only a run without a guess counts, so a wrong guess costs time, and never changes a result.
+A read never waits. If its row is *missing*, that is recorded, and the read gets a guess: the row's value at an
+earlier block, or else a plausible one. So a run goes on, and names all that it lacks. The gateway fetches those rows
+together, and repeats the run. Only a run without a guess counts, so a wrong guess costs time, and never changes a
+result.
 """
 
 from __future__ import annotations

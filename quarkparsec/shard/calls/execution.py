@@ -120,7 +120,8 @@ def answer_estimate(
 def estimated_blocks(
     block: BlockContext, environment: queries.BlockEnvironment, overrides: Overrides
 ) -> list[BlockContext]:
-    """Return the blocks in which an estimate must suffice: `block`, and the same at an earlier time that it may get."""
+    """Return the blocks in which an estimate must suffice: `block`, and the same at an earlier time that it may
+    get."""
     earlier = environment.earlier_timestamp
     if earlier and overrides.block.timestamp is None:
         return [block, block._replace(timestamp=earlier)]

@@ -302,7 +302,8 @@ class LightCalls:
 
 
 def _only_funds_sender(call: CallMessage) -> bool:
-    """Return whether the overrides of `call` set its sender's balance, and nothing else. No ordinary call reads that."""
+    """Return whether the overrides of `call` set its sender's balance, and nothing else. No ordinary call reads
+    that."""
     accounts = call.overrides.accounts
     balance = accounts[0].balance if accounts else None
     only_balance = Overrides((AccountOverride(call.sender, balance=balance),))

@@ -112,7 +112,8 @@ def simulate(
     out_of_time: Callable[[], bool],
     first: BlockContext,
 ) -> Simulated:
-    """Run the simulated blocks of `query`, which describes the block `first`. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    """Run the simulated blocks of `query`, which describes the block `first`. Raises Rejected, Elsewhere,
+    Unavailable, PrunedHistory."""
     try:
         planned = planned_blocks(query)
         calls = (

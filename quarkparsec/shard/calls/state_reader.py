@@ -236,8 +236,8 @@ class StateReader:
 
     @contextmanager
     def deferring_reads(self, should_defer: Callable[[ShardId], bool]) -> Iterator[None]:
-        """Return placeholders for rows that aren't kept whenever `should_defer(shard_id)` is true, and fetch those rows on
-        exit.
+        """Return placeholders for rows that aren't kept whenever `should_defer(shard_id)` is true, and fetch those
+        rows on exit.
         """
         self._should_defer = should_defer
         try:

@@ -47,7 +47,7 @@ class Shape(NamedTuple):
     @property
     def processes(self) -> int:
         """The processes that can be busy at once, with those of the followers."""
-        # A single gateway runs inside the master. Standby masters and etcd together need less than a core.
+        # Beside one gateway, the master needs little. Standby masters and etcd together need less than a core.
         own = self.slaves + self.gateways + (self.gateways > 1) + (self.replicas > 1)
         return min(own, self.cores or own) * (1 + self.followers)
 
@@ -110,8 +110,8 @@ class Setting(NamedTuple):
 
     @property
     def processes(self) -> int:
-        """The node's processes that can be busy at once. Wallets' estimates add sandboxes to the busiest slaves."""
-        has_sandboxes = self.style is Style.WALLETS and self.shape.cores is None
+        """The node's processes that can be busy at once. In earlier releases, wallets' estimates add sandboxes."""
+        has_sandboxes = self.style is Style.WALLETS and not self.shape.cores and bool(self.commit)
         return self.shape.processes + has_sandboxes * min(6, self.shape.slaves // 2)
 
     @property

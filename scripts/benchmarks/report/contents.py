@@ -82,13 +82,13 @@ SOURCES: Final = {
         {"requests": PagePart(("CPU", "time to"), ("anvil", "eth_getBalance", "eth_call"))},
     ),
     "dapp-reads": Source(
-        "--only dapps --only after-blocks --only floods --alone --gateways 2 --rounds 5",
+        "--only dapps --only floods --alone --baseline 877cefe4 --rounds 4",
         {"dapp-reads": PagePart(("CPU", "time to"))},
         "against-anvil",
     ),
     "libraries": Source(
-        "--only viem --only ethers --shards 1 --slaves 1 --gateways 2 --block-ms 250 --rounds 3",
-        {"libraries": PagePart(("CPU", "for each"), ("in a request",))},
+        "--only viem --only ethers --shards 1 --slaves 1 --block-ms 250 --rounds 2",
+        {"libraries": PagePart(("CPU",), ("in a request",))},
         "against-anvil",
     ),
     "cluster": Source("", {"latency": PagePart(without=("committed/s", "per CPU-second"))}),

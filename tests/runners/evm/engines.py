@@ -8,9 +8,9 @@ import pytest
 from cluster.runtime.engine import start_engine
 from quarkparsec.runners.evm import interpreter
 from quarkparsec.runners.evm.forks import RULES, use_interpreter
-from quarkparsec.runners.evm.native.trial_host import TrialHost
 from quarkparsec.runners.evm.native.interpreter import NativeInterpreter
 from quarkparsec.runners.evm.native.table import SEED_BYTES
+from quarkparsec.runners.evm.native.trial_host import TrialHost
 from tests.kernels.modes import as_python
 from tests.plants import Symptom
 from tests.serializability.violation import blame

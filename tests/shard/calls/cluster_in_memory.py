@@ -145,7 +145,7 @@ class ClusterInMemory:
             parameters_of(self._genesis),
             load_machine(),
             bytes(range(SEED_BYTES)),
-            lambda: self.gateway_is_late(),  # noqa: PLW0108 - tests replace it
+            lambda: self.gateway_is_late(),
         )
         at = query.environment.epoch, len(self.stores)
         rows = self._rows.setdefault(at, BlockRows(*at, self._lasting))
