@@ -36,6 +36,12 @@ def shared_chain() -> Iterator[Chain]:
         yield chain
 
 
+@pytest.fixture(autouse=True)
+def no_block_is_kept(monkeypatch):
+    """The tests change the limits between two requests for one block."""
+    monkeypatch.setattr("quarkparsec.jsonrpc.methods.eth.blocks.SHARED_ANSWER_BYTES_MAX", -1)
+
+
 def stream_everything(monkeypatch: pytest.MonkeyPatch) -> None:
     for module in long_blocks, logs:
         monkeypatch.setattr(module, "RPC_RESPONSE_BYTES_MAX", 0)

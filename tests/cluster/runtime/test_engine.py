@@ -146,6 +146,7 @@ def test_after_an_error_of_llvm_the_plain_interpreter_runs(compiler, monkeypatch
 
     monkeypatch.delenv(engine.VARIABLE, raising=False)
     monkeypatch.setattr(compiler, "target", fail)
+    monkeypatch.setattr(engine, "load_machine", engine.load_machine.__wrapped__)
     assert engine.start_engine.__wrapped__() == ("plain", obstacle)
 
 
