@@ -27,6 +27,8 @@ from quarkparsec.wire.queries import (
     FindTransaction,
     FoundStatus,
     FoundTransaction,
+    MultiGet,
+    MultiGot,
     StatusResponse,
     TransactionResponse,
 )
@@ -60,18 +62,25 @@ class Committing(Recorder):
         self.found = found
         self.since = since
         self.asked: list[int] = []
+        self.shards: list[int] = []
+        """Those that multi-gets have asked."""
+        self.routed_to = None
         self.version = 1
         """The version of the slave's topology."""
 
     async def _search(self, message: Message) -> Message:
-        assert isinstance(message, FindTransaction | FindStatus)
+        assert isinstance(message, FindTransaction | FindStatus | MultiGet)
         self.asked.append(message.epoch)
         self.epoch = max(self.epoch, message.epoch)
         found = self.found if self.epoch >= self.since else None
         if isinstance(found, FoundStatus) or isinstance(message, FindStatus):
             assert not isinstance(found, FoundTransaction)
             return StatusResponse(found, self.epoch, self.epoch, self.version)
-        return TransactionResponse(found, self.epoch, self.epoch, self.version)
+        answer = TransactionResponse(found, self.epoch, self.epoch, self.version, self.routed_to)
+        if isinstance(message, MultiGet):
+            self.shards.append(message.shard_id)
+            return MultiGot([answer])
+        return answer
 
 
 @asynccontextmanager
@@ -164,6 +173,13 @@ def test_the_senders_shard_is_searched_before_the_target(
     home, target = Committing(5), Committing(5, MINED)
     assert find(tmp_path / "mined", home, target, remembered=True) == MINED
     assert home.asked == [0]
+
+
+def test_the_senders_shard_names_the_one_to_which_a_route_has_led(tmp_path: Path) -> None:
+    home, target = Committing(5), Committing(5, MINED)
+    home.routed_to = 3
+    assert find(tmp_path, home, target, remembered=True) == MINED
+    assert (home.asked, target.shards) == ([0], [3])
 
 
 def test_a_transaction_is_found_even_if_another_slave_is_down(tmp_path: Path) -> None:
