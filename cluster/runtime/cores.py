@@ -141,7 +141,7 @@ class CoreMeter:
         return CoreUse((now.own_s - last.own_s) / took_s, max(0.0, idle), unused, quota_id)
 
 
-def _read(limits: list[Quota], clock: Callable[[], float] | None) -> _Reading:
+def _read(limits: list[Quota], clock: Callable[[], float] | None = None) -> _Reading:
     times = psutil.cpu_times(percpu=True)
     allowed = os.sched_getaffinity(0) if hasattr(os, "sched_getaffinity") else range(len(times))
     # A container may list only its own cores, numbered from 0.

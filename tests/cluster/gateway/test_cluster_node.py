@@ -232,7 +232,7 @@ def test_a_gateway_without_a_master_says_nothing_that_later_blocks_may_have_chan
         assert (await node.find_transaction(mined)).receipt.status == 1
         reads = node.find_transaction, node.transaction_status
         stale = [partial(read, each) for read in reads for each in (waiting, unknown)]
-        for read in [*stale, partial(node.request, ReadPendingNonce(WHO))]:
+        for read in [*stale, partial(node.pending_nonce, WHO)]:
             with pytest.raises(Unavailable, match="latest block isn't known"):
                 await read()
 

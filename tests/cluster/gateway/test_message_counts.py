@@ -138,7 +138,9 @@ def test_another_gateway_finds_a_transaction_without_asking_all_slaves(
                 found = await search.find(keccak(raw))
                 assert found is not None
                 assert raw in found.entry
-            assert answered["ReadPointer"] == answered["FindTransaction"] == len(raws)
+            assert answered == {
+                "MultiGet": 2 * len(raws)
+            }  # for the pointer, and for the transaction
             assert await search.find(keccak(b"")) is None
             linking.cancel()
 

@@ -31,7 +31,7 @@ from quarkparsec.jsonrpc.methods.development.signing import keys
 from quarkparsec.jsonrpc.methods.eth import call, fill, state, transactions
 from quarkparsec.jsonrpc.node import DevApi
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
-from quarkparsec.shard.queries.accounts import ReadAccount, ReadCode, ReadPendingNonce
+from quarkparsec.shard.queries.accounts import ReadAccount, ReadCode
 from quarkparsec.state.account import Account, delegate_of
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, Wei
 from quarkparsec.wire.development import RequireSuccess
@@ -80,7 +80,7 @@ async def get_transaction_count(
     """The nonce of an account; with "pending", after its waiting transactions and the pending block."""
     if block is not Tag.PENDING:
         return await state.get_transaction_count(dev_api, recipient, block)
-    nonce: int = await dev_api.request(ReadPendingNonce(recipient))
+    nonce = await dev_api.pending_nonce(recipient)
     if (
         pending := await dev_api.pending_block()
     ) is not None:  # creations and authorizations count, too
@@ -117,7 +117,7 @@ async def _complete(
             epoch = await resolve_state(dev_api, Tag.PENDING)
             gas_limit = await estimate_after(dev_api, sending, epoch, (tip, fee_cap))
     if nonce is None:
-        nonce = await dev_api.request(ReadPendingNonce(sender))
+        nonce = await dev_api.pending_nonce(sender)
     return signer(nonce, tip, fee_cap, gas_limit), skips
 
 

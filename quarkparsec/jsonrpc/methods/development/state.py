@@ -11,7 +11,6 @@ from quarkparsec.jsonrpc.arguments.scalars import parse_bytes, parse_slot
 from quarkparsec.jsonrpc.method import Cost, Method
 from quarkparsec.jsonrpc.methods.development.arguments import ADDRESS, parse_nonce, parse_wei
 from quarkparsec.jsonrpc.node import DevApi
-from quarkparsec.shard.queries.accounts import ReadPendingNonce
 from quarkparsec.types import Recipient, Slot
 from quarkparsec.wire.development import AccountChange, ChangeAccount
 
@@ -23,7 +22,7 @@ async def set_balance(dev_api: DevApi, recipient: Recipient, balance: int) -> bo
 
 async def set_nonce(dev_api: DevApi, recipient: Recipient, nonce: int) -> bool:
     """Set the nonce of an account. It can't go down, as in hardhat's node."""
-    present = await dev_api.request(ReadPendingNonce(recipient))
+    present = await dev_api.pending_nonce(recipient)
     if nonce < present:
         raise Rejected(
             f"New nonce ({nonce}) must not be smaller than the existing nonce ({present})"
