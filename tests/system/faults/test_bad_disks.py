@@ -32,6 +32,8 @@ def move_to(disk, cluster, *folders):
     for folder in folders:
         (cluster.data_dir / folder).symlink_to(shutil.move(cluster.data_dir / folder, disk.path))
     cluster.start()
+    # Until then, a gateway holds back the requests for a shard.
+    wait_for(cluster.has_all_shards, "a shard takes no part")
 
 
 def chattr(change, folder):

@@ -65,7 +65,7 @@ class RunningCluster:
         self.launch()
         self.wait_until_ready()
         if is_new:
-            wait_for(self._has_all_shards, "a shard takes no part")
+            wait_for(self.has_all_shards, "a shard takes no part")
 
     def launch(self) -> None:
         """Start the launcher, and return at once."""
@@ -161,7 +161,7 @@ class RunningCluster:
         """Wait until JSON-RPC answers and every slave is connected."""
         wait_for(self._is_ready, "the cluster didn't start")
 
-    def _has_all_shards(self) -> bool:
+    def has_all_shards(self) -> bool:
         return all(shard["available"] for shard in self.rpc("qp_getCluster")["shards"])
 
     def _is_ready(self) -> bool:
