@@ -53,7 +53,7 @@ from quarkparsec.wire.queries import (
     ListAccesses,
     ReadOnlyCall,
 )
-from quarkparsec.wire.simulation import Simulate
+from quarkparsec.wire.simulation import Simulate, Simulated
 
 MEMORY_BYTES_MAX: Final = 2**18
 """The memory of one frame of a light call. Hashing all of it, the slowest instruction, takes under a millisecond."""
@@ -64,6 +64,7 @@ overridden account or slot, or `_ITEM_BYTES` of data or code. An authorization c
 
 _ITEM_BYTES: Final = 512
 _SIGNATURE_ITEMS: Final = 16
+_BLOCK_ITEMS: Final = 16
 _DATA_BYTES_MAX: Final = INPUT_ITEMS_MAX * _ITEM_BYTES
 
 PRECOMPILE_GAS_MAX: Final = 20_000
@@ -278,7 +279,10 @@ class LightCalls:
         _check_size((None, block.overrides) for block in query.blocks)
         planned = (planned for block in query.blocks for planned in block.calls)
         _check_size((decode_call(one.call), NO_OVERRIDES) for one in planned)
-        return self._run_on_journal(setting, query)
+        simulated = self._run_on_journal(setting, query)
+        if isinstance(simulated, Simulated) and not rows.missing:
+            _check_results(simulated)
+        return simulated
 
     def _run_in_host(self, setting: Setting, kind: Kind, call: CallMessage) -> CallResponse:
         if call.max_priority_fee_per_gas:
@@ -328,6 +332,17 @@ def _check_size(inputs: Iterable[tuple[CallMessage | None, Overrides]]) -> None:
             items += sum(1 + len(slots) for _, slots in call.access_list[: INPUT_ITEMS_MAX + 1])
         if items > INPUT_ITEMS_MAX:
             raise TooHeavy
+
+
+def _check_results(simulated: Simulated) -> None:
+    """Raise TooHeavy if `simulated` has more than INPUT_ITEMS_MAX items. Rendering them would take longer than the
+    run, and no clock counts that."""
+    items = _BLOCK_ITEMS * len(simulated.blocks)
+    for call in (call for block in simulated.blocks for call in block.calls):
+        size_bytes = len(call.output) + sum(len(data) for _, _, data in call.logs)
+        items += 1 + len(call.logs) + size_bytes // _ITEM_BYTES
+    if items > INPUT_ITEMS_MAX:
+        raise TooHeavy
 
 
 def _light_rules(rules: Rules, interpreter: NativeInterpreter) -> Rules:

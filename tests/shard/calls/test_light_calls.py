@@ -162,7 +162,20 @@ def with_signatures(count):
     return query_of(data=b"", authorizations=[encoded] * count)
 
 
+def simulation(blocks=1):
+    query = query_of()
+    planned = PlannedBlock(NO_OVERRIDES, (PlannedCall(query.call, None, None),))
+    empty = (PlannedBlock(NO_OVERRIDES, ()),) * (blocks - 1)
+    parent = BlockStore(Token().stores[0]).header(0).encode()
+    return Simulate(0, SHARDS, (planned, *empty), query.environment, "", parent, b"", False, False)
+
+
 AT_AND_PAST_A_LIMIT = {
+    "simulated logs": [("0 0 LOG0 " * (INPUT_ITEMS_MAX - 17 + n), simulation()) for n in (0, 1)],
+    "simulated output": [
+        (f"{512 * (INPUT_ITEMS_MAX - 16) - 1 + n} 0 RETURN", simulation()) for n in (0, 1)
+    ],
+    "simulated blocks": [("STOP", simulation(15 + n)) for n in (0, 1)],
     "memory": [(f"{MEMORY_BYTES_MAX - 32 + n} MLOAD", query_of()) for n in (0, 1)],
     "memory on a journal": [
         (f"SELFBALANCE {MEMORY_BYTES_MAX - 32 + n} MLOAD", query_of()) for n in (0, 1)
