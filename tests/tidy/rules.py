@@ -26,6 +26,8 @@ NESTING_NODES: Final = (ast.If, ast.For, ast.While, ast.With, ast.Try, ast.Async
 BROAD_EXCEPT_FILES: Final = {
     "cluster/bus/connection.py",  # a request that fails at once is handled again, in a task
     "quarkparsec/jsonrpc/service.py",  # a request must never stop the server
+    "cluster/gateway/local_calls.py",  # a bug goes to its request, and other calls go on
+    "quarkparsec/shard/calls/light_calls.py",  # a run on guesses may fail in any way, and is repeated
     "quarkparsec/runners/evm/runner.py",  # a transaction must never stop the shard
     "quarkparsec/runners/lua/bridge.py",  # no exception passes through Lua: it goes around
     "quarkparsec/shard/blocks/replay.py",  # a bug of ours must never make a block look invalid

@@ -16,7 +16,7 @@ SHARDS = 4
 
 
 class Gateway:
-    """Its shards answer each key with the key and their number, unless they have a fault."""
+    """A gateway whose shards answer each key with the key and their number, unless they have a fault."""
 
     def __init__(self, faults=None):
         self.messages, self.faults = [], faults or {}

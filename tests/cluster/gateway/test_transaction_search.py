@@ -63,7 +63,7 @@ class Committing(Recorder):
         self.since = since
         self.asked: list[int] = []
         self.shards: list[int] = []
-        """Those that multi-gets have asked."""
+        """The shards that multi-gets have asked."""
         self.routed_to = None
         self.version = 1
         """The version of the slave's topology."""

@@ -44,7 +44,7 @@ from quarkparsec.shard.queries.receipt_json import receipt_view
 from quarkparsec.types import Hash32, Stage
 
 _SHORT_RECEIPT_GAS: Final = 100_000
-"""So little gas pays for at most a few hundred logs, which are rendered at once."""
+"""A receipt with up to this gas has at most a few hundred logs, which are rendered at once."""
 
 _HASH: Final = Argument("transaction hash", parse_hash)
 _INDEX: Final = Argument("index", parse_uint64)

@@ -126,10 +126,10 @@ class TrialRunner(HostRunner):
         if (request := host.begin_trial()) != END:
             try:
                 self._answer_all(request)
-            except BaseException:
-                host.give_up()
-                raise
+                request = END
             finally:
+                if request != END:
+                    host.give_up()
                 if self._needs_tidying:
                     self._tidy()
         if not (size := self._all_numbers[_ANSWER]):
