@@ -11,16 +11,18 @@ import pytest
 
 from quarkparsec.jsonrpc.limits import RPC_BUDGET_PER_SECOND
 from tests.system.attacks.target import Target
+from tests.system.processes.call_places import until_gateway_runs_calls
 from tests.system.processes.running_cluster import RunningCluster
 
 
 @pytest.fixture(scope="module")
 def running(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Target]:
-    """A new cluster that has already executed a payment. It treats its clients as a public chain does."""
+    """A new cluster that has already executed a payment and a call. It treats its clients as a public chain does."""
     flags = ("--client-budget", str(RPC_BUDGET_PER_SECOND), "--rpc.allow-unprotected-txs=false")
     with RunningCluster(tmp_path_factory.mktemp("attacked") / "data", *flags) as cluster:
         target = Target(cluster)
         target.transfer()
+        until_gateway_runs_calls(cluster.url)
         with target.watch:
             yield target
 

@@ -15,6 +15,7 @@ import requests
 from cluster.runtime.signals import tied_environment
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for
+from tests.system.processes.call_places import places_after_a_call, until_gateway_runs_calls
 from tests.system.processes.json_rpc import JsonRpc, NoAnswer, Refused
 from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import ROOT, RunningCluster
@@ -83,12 +84,14 @@ def test_the_launcher_separates_the_gateway_and_a_start_by_hand_still_works(tmp_
         assert [*map(listener_of, ports)] == [gateway, gateway]
         metrics = requests.get(f"{cluster.url}/metrics", timeout=PATIENCE_S).text
         assert set(re.findall(r'process_up\{.*process="(.*)"', metrics)) == names
+        until_gateway_runs_calls(cluster.url)
         cluster.kill("master-0")
         wait_for(lambda: requests.get(f"{cluster.url}/health", timeout=PATIENCE_S).ok, "unhealthy")
         assert cluster.pid("gateway-0") == gateway
     with by_hand(cluster, "master") as master, by_hand(cluster, "slave", "--name", "slave-0"):
         wait_for(lambda: connected(cluster.url) == names, "a process is missing")
         assert [*map(listener_of, ports)] == [master, master]
+        assert places_after_a_call(cluster.url) == {"gateway": 0, "sandbox": 1}
 
 
 def test_with_own_process_the_master_keeps_the_admin_port(tmp_path):
