@@ -29,9 +29,13 @@ def test_return_data_may_fill_its_room():
     [(0, LIMIT), (at.ARENA_BYTES - 2 * at.FRAME_BYTES - 32, 32)],
     ids=["in the first frame", "at the end of the arena"],
 )
-def test_a_frames_memory_may_fill_its_room(start, most):
+def test_a_frames_memory_may_fill_its_room(start, most, monkeypatch):
     registers = SimpleNamespace(gas=10**6, memory_start=start, memory_bytes=0)
     frame = _HostedFrame(MagicMock(), MagicMock(), MagicMock(), registers)
+    monkeypatch.setattr(
+        "quarkparsec.runners.evm.native.requests.Mailbox",
+        lambda _: SimpleNamespace(memory_bytes_max=LIMIT),
+    )
     frame.extend_memory(0, most)
     assert registers.memory_bytes == most
     with pytest.raises(MemoryError):
