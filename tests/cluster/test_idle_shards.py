@@ -6,7 +6,7 @@ import pytest
 
 from cluster.gateway.block_waits import BlockWaits
 from cluster.gateway.transaction_search import TransactionSearch
-from cluster.slave import transaction_lookup
+from cluster.slave import multi_get_server
 from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.root import schedule
 from quarkparsec.shard.queries.accounts import ReadAccount
@@ -89,9 +89,9 @@ def test_a_read_that_overtakes_the_masters_news_is_answered(tmp_path, shards, mo
 
 
 def test_a_receipt_is_looked_for_in_the_senders_shard_only(tmp_path, monkeypatch):
-    searched, find = set(), transaction_lookup.find_transaction
+    searched, find = set(), multi_get_server.find_transaction
     monkeypatch.setattr(
-        transaction_lookup, "find_transaction", lambda *it: searched.add(it[0]) or find(*it)
+        multi_get_server, "find_transaction", lambda *it: searched.add(it[0]) or find(*it)
     )
     ask(tmp_path, lambda node: pay(node, 0))
     assert searched == {2}

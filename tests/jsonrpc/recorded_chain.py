@@ -6,6 +6,7 @@ that runs code.
 
 from __future__ import annotations
 
+import dataclasses
 import json
 from collections.abc import Awaitable, Callable, Sequence
 from functools import cache
@@ -23,7 +24,6 @@ from quarkparsec.jsonrpc.node import Accesses, Simulation
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.blocks.rows import ROOT, epoch_key
-from quarkparsec.shard.queries.accounts import ReadAccount
 from quarkparsec.types import Epoch, Gas, Recipient, ShardId, ShardKey, Wei, home_key
 from quarkparsec.wire.root_queries import Location, TroubleChanged
 from quarkparsec.wire.simulation import SimulatedBlock
@@ -59,7 +59,7 @@ class _Chain(StubNode):
                 store.write({epoch_key(ROOT, number): keccak(header)}, sync=False)
         self._calls = CallDispatcher(router)  # type: ignore[arg-type]
 
-    async def request(self, query: ReadAccount) -> None:
+    async def account(self, recipient: Recipient, epoch: Epoch) -> None:
         """An estimate asks whether its sender has code. No recorded sender has."""
 
     async def call(self, request: CallMessage, epoch: Epoch, *, is_next: bool = False) -> bytes:
@@ -92,8 +92,8 @@ class _Router:
     def number(self) -> Epoch:
         return max(self._blocks)
 
-    def head(self) -> _Router:
-        return self
+    def head(self) -> RootBlock:
+        return dataclasses.replace(self._blocks[self.number], shard_count=SHARD_COUNT)
 
     async def by_number(self, number: Epoch) -> RootBlock | None:
         return self._blocks.get(number)

@@ -253,7 +253,7 @@ def test_a_revert_names_the_contract_that_the_contract_rule_has_hidden(
 def test_an_estimate_holds_in_this_second_and_the_next(tmp_path: Path, monkeypatch, test) -> None:
     """The contract reverts before the time in its argument, or from then on."""
     code = labelled(f"0 CALLDATALOAD TIMESTAMP {test} @no JUMPI STOP :no 0 0 REVERT")
-    monkeypatch.setattr(pending, "_clock_ms", lambda _: 0)  # the latest block is of this second
+    monkeypatch.setattr(pending, "clock_s", lambda _: 0)  # the latest block is of this second
 
     async def scene() -> None:
         identity = make_identity(
