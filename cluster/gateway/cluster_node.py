@@ -36,7 +36,6 @@ from cluster.network.forwarding import Forwarder
 from cluster.runtime.driver import now_ms
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.rules import ChainRules, RuleChange
-from quarkparsec.codec import rlp
 from quarkparsec.errors import (
     Rejected,
     Unavailable,
@@ -60,7 +59,7 @@ from quarkparsec.root.blocks import swept_percent
 from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.shard.calls.messages import parameters_of
 from quarkparsec.shard.queries.accounts import ReadPendingNonce
-from quarkparsec.shard.queries.blocks import MinedTransaction, ReadSize
+from quarkparsec.shard.queries.blocks import MinedTransaction, ReadSize, entry_of
 from quarkparsec.shard.queries.query import Query, Result
 from quarkparsec.shard.queries.table import read_response
 from quarkparsec.types import (
@@ -323,7 +322,7 @@ class ClusterNode:
         if found is None:
             return await self.upstream.waiting(transaction_hash) if self.upstream else None
         if not found.epoch or not is_committed(self, found.epoch):
-            return BodyEntry.from_item(rlp.decode(found.entry))
+            return entry_of(found)
         return await self._decode_mined(found)
 
     def is_on_its_way(self, transaction_hash: Hash32) -> bool:

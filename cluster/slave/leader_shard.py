@@ -26,6 +26,7 @@ from quarkparsec.replication.stream import ToReplica
 from quarkparsec.root.topology import ShardGroup
 from quarkparsec.shard.blocks.expiry import unfinalized_bytes
 from quarkparsec.shard.blocks.genesis import open_shard
+from quarkparsec.shard.blocks.recent import RecentTransactions
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.events import (
     BlockCommitted,
@@ -109,6 +110,7 @@ class LeaderShard(OpenShard):
         )
         self.starvation: Final = StarvationDetector(self.machine.pool)
         self.pool: Final = self.machine.pool
+        self.recent: Final = RecentTransactions(shard_id)
         self.term: Final = group.term
         self.has_joined = False
         """Whether the shard has applied every block that an earlier leader has committed."""
@@ -149,6 +151,7 @@ class LeaderShard(OpenShard):
             self.catch_up()
         if self.machine.pool.first_expired(now_ms()) is not None:
             self.driver.step(Tick())  # an idle chain may have no commits
+        self.recent.expire(now_ms() // 1000)
         head = self.machine.root_head
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.poll(now_ms(), head.base_fee, next_block_ms)
@@ -262,6 +265,8 @@ class LeaderShard(OpenShard):
         """
         if isinstance(effect, BlockCommitted):
             before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
+            if not self._genesis.development:  # whose blocks can be undone
+                self.recent.add(effect.block, effect.receipts)
             if effect.block.entries:
                 self._siblings.note_activity(self.shard_id)
             self._meter.count(self.shard_id, effect, self._counted_ms - before_ms)

@@ -64,7 +64,9 @@ class _Leader:
     def find(self, wanted: Hash32) -> TransactionResponse | None:
         """Look for a transaction. Return None if it may be in a part of the txpool that is still to come."""
         shard, machine = self._shard, self._shard.machine
-        found = find_transaction(shard.shard_id, machine.pool, self._data.blocks(), wanted)
+        found = shard.recent.find(wanted) or find_transaction(
+            shard.shard_id, machine.pool, self._data.blocks(), wanted
+        )
         if found is None and not self._has_whole_pool:
             return None
         head, routed_to = shard.complete_until, machine.caches.dealt.get(wanted)

@@ -149,7 +149,7 @@ class ResponseBytes:
         self._network: Final = network
         self._pay: Final = pay
         self.size_bytes = 0
-        """Up to SMALL_RESPONSE_BYTES_MAX, nothing is reserved, and the context needn't end."""
+        """Up to SMALL_RESPONSE_BYTES_MAX, nothing is reserved, and nothing needs a release."""
         self._held_bytes = 0
         self._has_failed = False
 
@@ -157,6 +157,10 @@ class ResponseBytes:
         return self
 
     def __exit__(self, *_: object) -> None:
+        self.release()
+
+    def release(self) -> None:
+        """Free the memory. Another answer may be counted afterwards."""
         if self._held_bytes:
             self._budget.give_back(self._network, self._held_bytes)
         self._held_bytes, self._has_failed = 0, False

@@ -38,7 +38,7 @@ class ConnectionLimiter(Generic[Connection]):
     def __iter__(self) -> Iterator[Connection]:
         return iter(self._networks)
 
-    def admit(self, newcomer: Connection, network: str, now_ms: int) -> Connection | None:
+    def admit(self, newcomer: Connection, network: str, now_ms: float) -> Connection | None:
         """Admit a new connection. Returns the connection that is evicted for it, if any."""
         self._networks[newcomer] = network
         self._taken.setdefault(network, _NetworkConnections({}, {})).waiting[newcomer] = now_ms
@@ -48,20 +48,20 @@ class ConnectionLimiter(Generic[Connection]):
         self.leave(leaving)
         return leaving
 
-    def move(self, connection: Connection, network: str, now_ms: int) -> None:
+    def move(self, connection: Connection, network: str, now_ms: float) -> None:
         """Count a connection for another network from now on. Ignored if it is closed."""
         if self._networks.get(connection, network) != network:
             self.leave(connection)
             self.admit(connection, network, now_ms)
 
-    def begin_work(self, connection: Connection, now_ms: int) -> None:
+    def begin_work(self, connection: Connection, now_ms: float) -> None:
         """Record that the client has sent a request."""
         if (network := self._networks.get(connection)) is not None:
             taken = self._taken[network]
             taken.waiting.pop(connection, None)
             taken.working[connection] = now_ms
 
-    def end_work(self, connection: Connection, now_ms: int) -> None:
+    def end_work(self, connection: Connection, now_ms: float) -> None:
         """Record that the answer is ready, so that the client has to act next."""
         if (network := self._networks.get(connection)) is not None:
             taken = self._taken[network]
@@ -92,16 +92,16 @@ class _Candidate(NamedTuple, Generic[Connection]):
     state."""
 
     is_working: bool
-    since_ms: int
+    since_ms: float
     connection: Connection
 
 
 class _NetworkConnections(NamedTuple, Generic[Connection]):
     """The connections of one network and the time of their last change, the earliest first."""
 
-    waiting: dict[Connection, int]
+    waiting: dict[Connection, float]
     """Connections whose client has to act: to send a request, or to read an answer."""
-    working: dict[Connection, int]
+    working: dict[Connection, float]
     """Connections with a request in progress."""
 
     @property

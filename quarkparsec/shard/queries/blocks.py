@@ -9,6 +9,7 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Unavailable
+from quarkparsec.shard.blocks.recent import unpack
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.index.progress import IndexProgress
 from quarkparsec.shard.queries.query import Result, Sent, ShardQuery
@@ -38,13 +39,19 @@ class MinedTransaction(NamedTuple):
     @classmethod
     def of(cls, found: FoundTransaction) -> MinedTransaction:
         """Decode a transaction that a shard has found in its blocks."""
-        return cls(
-            BlockId(ShardId(found.shard_id), Epoch(found.epoch)),
-            found.index,
-            found.first_log_index,
-            BodyEntry.from_item(rlp.decode(found.entry)),
-            Receipt.decode_stored(found.receipt),
-        )
+        if found.packed:
+            entry, receipt = unpack(found.packed)
+        else:
+            entry, receipt = entry_of(found), Receipt.decode_stored(found.receipt)
+        block = BlockId(ShardId(found.shard_id), Epoch(found.epoch))
+        return cls(block, found.index, found.first_log_index, entry, receipt)
+
+
+def entry_of(found: FoundTransaction) -> BodyEntry:
+    """Decode a transaction that a shard has found, without its receipt."""
+    return (
+        unpack(found.packed)[0] if found.packed else BodyEntry.from_item(rlp.decode(found.entry))
+    )
 
 
 class BlockQuery(ShardQuery[Sent, Result], frozen=True):

@@ -57,7 +57,7 @@ def multi_get(
         elif kind == _CODE:
             value = view.stored_code(key[1:])
             size_bytes += len(value or b"")
-        elif type(value := read_other(key)) is TransactionResponse and value.found:
-            size_bytes += len(value.found.entry) + len(value.found.receipt)
+        elif type(value := read_other(key)) is TransactionResponse and (found := value.found):
+            size_bytes += len(found.entry) + len(found.receipt) + len(found.packed)
         values.append(value)
     return MultiGot(values)

@@ -36,7 +36,6 @@ def receive(connection, data):
 def test_a_client_that_keeps_sending_is_paused_at_any_stage_of_its_answer(answer):
     async def scene():
         port = Mock(read_buffer=memoryview(bytearray(HTTP_READ_BYTES)), extra_wait_ms=0)
-        port.known_heads = {}
         port.recognise.return_value = PlainHead(2, b"")
         port.serve.side_effect = lambda connection, *_: answer(connection)
         transport = Mock(asyncio.Transport)
