@@ -13,6 +13,8 @@ from quarkparsec.shard.calls.simulation import simulate
 from quarkparsec.shard.calls.state_reader import ShardRows, StateReader
 from quarkparsec.shard.calls.storage_range import answer_storage
 from quarkparsec.shard.calls.tracing import trace_call, trace_transactions
+from quarkparsec.types import Wei
+from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import EstimateGas, ListAccesses, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
 from quarkparsec.wire.traces import StorageQuery, TraceCall, TraceTransactions
@@ -51,6 +53,13 @@ def run_query(
     block = block_of(chain, reader.root_hash, query.environment)
     if isinstance(query, ReadOnlyCall):
         block = block._replace(console=console)
+        call = query.call
+        is_priced = call.max_fee_per_gas or call.max_priority_fee_per_gas
+        if call.key is None and not is_priced and query.overrides == NO_OVERRIDES:
+            block, working = reader.plain_calls or (block._replace(base_fee=Wei(0)), None)
+            context = CallContext(reader, query, block, working)
+            reader.plain_calls = block, context.working
+            return answer_call(chain, context, query, out_of_time, lambda: None)
     return run_call_query(chain, reader, query, out_of_time, block)
 
 

@@ -30,6 +30,7 @@ from quarkparsec.shard.calls.past_shard import PastShards
 from quarkparsec.shard.calls.state_reader import ShardRows
 from quarkparsec.state.journal import Journal
 from quarkparsec.state.place import Place
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Gas, Hash32, ShardId
 from quarkparsec.wire import queries
 from quarkparsec.wire.amounts import from_amount
@@ -50,15 +51,16 @@ class CallContext:
         reader: ShardRows,
         query: queries.ReadOnlyCall | queries.EstimateGas | queries.ListAccesses | TraceCall,
         block: BlockContext,
+        working: WorkingState | None = None,
     ) -> None:
-        """`block` is the one that `query` describes, without its overrides.
+        """`block` is the one that `query` describes, without its overrides. `working` is that of an earlier call.
 
         Raises Rejected, Elsewhere, Unavailable, PrunedHistory.
         """
         call = decode_call(query.call)
         named = () if query.call.key is None else call.unsigned().named
-        self.state: Final = state_of(reader, query.environment, named, query.overrides.accounts)
-        self.working: Final = block.working_state(self.state, EVERYWHERE)
+        state = state_of(reader, query.environment, named, query.overrides.accounts)
+        self.working: Final = working or block.working_state(state, EVERYWHERE)
         self.journal: Final = self.working.journal
         if named:
             own = PastShards(reader, query.environment.shard_count or query.shard_count).own

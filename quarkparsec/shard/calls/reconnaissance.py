@@ -9,7 +9,7 @@ time and the rows that they fetch are limited. Afterwards the call runs with its
 remaining rows one by one. So a chain of dependent reads costs one query for each link, and a fixed number of runs.
 
 A client often repeats a heavy call for each block. So the rows that its last call of the same function has read are
-fetched in bulk at the start.
+fetched in bulk at the start. Within one block, its calls of a contract share a reader.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ from quarkparsec.runners.trial import OutOfTime
 from quarkparsec.shard.calls.dispatch import CallQuery, ExecutingQuery, run_query, time_ms_of
 from quarkparsec.shard.calls.messages import ChainParameters, SandboxResponse
 from quarkparsec.shard.calls.state_reader import StateReader
+from quarkparsec.state.tables import HEAD_KEY
 from quarkparsec.types import SELECTOR_BYTES, ShardId
 from quarkparsec.wire.queries import CallResponses, EstimateGas, ListAccesses, ReadOnlyCall
 from quarkparsec.wire.simulation import Simulate
@@ -51,11 +52,18 @@ def answer_in_sandbox(
     if isinstance(query, Simulate):
         return _run_with_reconnaissance(chain, reader, query, start_timer)
     function = query.client, query.shard_count, query.call.to, query.call.data[:SELECTOR_BYTES]
-    epoch, used = reader.kept.used.get(function) or (reader.epoch, {})
-    if epoch != reader.epoch:
-        reader.prefetch(used)
-    answer = _run_with_reconnaissance(chain, reader, query, start_timer)
-    reader.kept.used.put(function, (reader.epoch, reader.used))
+    kept, head = reader.kept, reader.snapshot.get(HEAD_KEY)
+    shared = query.client, query.call.to, query.environment, reader.place, head
+    last, kept.last = kept.last, None
+    if last is not None and last[0] == shared:
+        answer = _run_with_reconnaissance(chain, reader := last[1], query, start_timer)
+    else:
+        epoch, used = kept.used.get(function) or (reader.epoch, {})
+        if epoch != reader.epoch:
+            reader.prefetch(used)
+        answer = _run_with_reconnaissance(chain, reader, query, start_timer)
+        kept.used.put(function, (reader.epoch, reader.used.copy()))
+    kept.last = (shared, reader) if reader.is_small else None
     return answer
 
 

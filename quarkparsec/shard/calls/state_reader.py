@@ -26,6 +26,7 @@ from quarkparsec.limits import (
 )
 from quarkparsec.primitives.cache import Cache
 from quarkparsec.primitives.store import Reader
+from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.calls.block_rows import Row
 from quarkparsec.shard.queries.accounts import (
@@ -41,6 +42,7 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.spreading import part_of
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.state.view import StateView
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import (
     RECIPIENT_BYTES,
     Epoch,
@@ -58,6 +60,8 @@ from quarkparsec.wire.borrowing import EntryCopy
 REPEATED_FUNCTIONS_MAX: Final = 4
 """The functions whose rows a sandbox remembers for their next call. Each may take some megabytes."""
 
+_REUSED_ROWS_MAX: Final = 4_096
+_REUSED_CODE_BYTES_MAX: Final = 2**20
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 _UNTRUE_ROOTS: Final = (EMPTY_TRIE_ROOT, UNSEALED_ROOT)
@@ -110,6 +114,8 @@ class KeptRows:
             REPEATED_FUNCTIONS_MAX
         )
         """The block and the rows that the latest calls have read, by client and function (`reconnaissance`)."""
+        self.last: tuple[object, StateReader] | None = None
+        """The reader of the last call, unless it holds much, and what a call must share with that to use it."""
 
 
 class StateReader:
@@ -140,6 +146,8 @@ class StateReader:
         """All rows that this query has loaded. `kept` may be too small to hold them."""
         self.used: Final[dict[Row, ShardKey]] = {}
         """The rows that this query has read, with the shard keys under which to request them."""
+        self.plain_calls: tuple[BlockContext, WorkingState] | None = None
+        """The block and the state of free calls without overrides. They keep words in the interpreter."""
         self._block: Final = self.epoch, shard_count
         self._storage_roots: Final[dict[bytes, Hash32]] = {}
         """By the prefix of their words, the true roots of the contracts that have been read."""
@@ -147,6 +155,10 @@ class StateReader:
         self._code_bytes = 0
         self._owners: Final[dict[Hash32, tuple[Recipient, ShardId, ShardKey]]] = {}
         """By code hash: an account with that code, the shard from which it was read, and its shard key."""
+
+    @property
+    def is_small(self) -> bool:
+        return len(self.rows) <= _REUSED_ROWS_MAX and self._code_bytes <= _REUSED_CODE_BYTES_MAX
 
     def before(self) -> StateReader:
         """Return a reader of the state before this reader's epoch."""
@@ -320,7 +332,7 @@ class StateReader:
         """Record `row` as missing if its read is to be deferred. Return whether the caller must use a placeholder."""
         if self._should_defer is None or not self._should_defer(ShardId(row[0])):
             return False
-        self.missing[row] = key
+        self.missing[row], self.plain_calls = key, None
         return True
 
     def _store_copy(self, shard_id: ShardId, copy: EntryCopy) -> None:

@@ -114,6 +114,17 @@ def test_what_was_fetched_is_cached_for_the_next_call() -> None:
         assert cluster.asked == SINGLE_QUERIES_MAX + 2
 
 
+@pytest.mark.parametrize("excess", [0, 1])
+def test_a_repeated_call_finds_its_words_in_the_interpreter_unless_they_are_too_many(
+    monkeypatch, excess
+):
+    cluster = Cluster(summing("SLOAD", WORDS), shard_count=1)
+    monkeypatch.setattr(state_reader, "_REUSED_ROWS_MAX", WORDS + 2 - excess)
+    reads = spy(monkeypatch, state_reader.StateReader, "word")
+    assert [cluster.number() for _ in range(3)] == [sum(range(2, WORDS + 2))] * 3
+    assert len(reads) == (3 if excess else 1) * WORDS
+
+
 def test_a_call_that_reads_little_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
     runs = spy(monkeypatch, dispatch, "answer_call")
     Cluster(summing("SLOAD", SINGLE_QUERIES_MAX - 1)).answer(EstimateGas)

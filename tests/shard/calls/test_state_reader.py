@@ -84,6 +84,17 @@ def a_stand_in_is_cached_as_a_word(patch):
     caching_stand_ins(patch, STORAGE, 0)
 
 
+def a_stand_in_stays_in_the_state_of_plain_calls(patch):
+    is_put_off = StateReader._try_defer
+
+    def and_kept(reader, row, key):
+        plain_calls, stands_in = reader.plain_calls, is_put_off(reader, row, key)
+        reader.plain_calls = plain_calls
+        return stands_in
+
+    patch.setattr(StateReader, "_try_defer", and_kept)
+
+
 def a_development_chain_keeps_its_rows(patch):
     kept = KeptRows()
     patch.setattr(reading, "KeptRows", lambda: kept)
@@ -96,6 +107,7 @@ PLANTS = {
     a_sandbox_keeps_words_over_a_change_of_their_root: IN_A_SANDBOX,
     a_stand_in_is_cached_as_an_account: IN_A_SANDBOX,
     a_stand_in_is_cached_as_a_word: IN_A_SANDBOX,
+    a_stand_in_stays_in_the_state_of_plain_calls: IN_A_SANDBOX,
     a_gateway_keeps_rows_over_a_block: IN_A_GATEWAY,
     a_host_keeps_words_over_a_block: IN_A_GATEWAY,
     a_development_chain_keeps_its_rows: Symptom("a development chain differs"),
