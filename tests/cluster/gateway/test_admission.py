@@ -178,8 +178,9 @@ def test_batches_never_pause_on_a_development_chain(tmp_path: Path) -> None:
     run_steadily(asyncio.wait_for(scene(), PATIENCE_S))
 
 
-def test_a_request_is_answered_while_another_of_its_batch_waits_for_a_slave(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("earlier_batches", [0, 5])
+def test_a_request_is_answered_while_others_wait_for_another_slave(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, earlier_batches: int
 ) -> None:
     async def scene() -> None:
         async with running(make_identity(tmp_path)) as (router, admission):
@@ -197,12 +198,19 @@ def test_a_request_is_answered_while_another_of_its_batch_waits_for_a_slave(
                 return await request(slave, *arguments)
 
             monkeypatch.setattr(router.slaves, "request", held_back)
+            earlier = []
+            for nonce in range(1, 1 + earlier_batches):
+                earlier.append(
+                    asyncio.create_task(admission.submit([transfer(ALICE, BOB, nonce)]))
+                )
+                await asyncio.sleep(0.01)
             waiting = asyncio.create_task(admission.submit([transfer(ALICE, BOB)]))
             (refusal,) = await asyncio.create_task(admission.submit([transfer(other, BOB)]))
             assert "insufficient funds" in str(refusal)
             assert not waiting.done()
             may_answer.set()
-            assert not isinstance((await waiting)[0], Exception)
+            for (verdict,) in await asyncio.gather(waiting, *earlier):
+                assert not isinstance(verdict, Exception)
 
     run_steadily(asyncio.wait_for(scene(), PATIENCE_S))
 
