@@ -17,6 +17,7 @@ from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.mnemonic import recipient_of
 from quarkparsec.errors import InvalidInput
+from quarkparsec.shard.queries.blocks import entry_of
 from quarkparsec.types import Hash32, Recipient, home_key
 from quarkparsec.wire.session import Role
 from tests.cluster.one_loop import (
@@ -137,7 +138,7 @@ def test_another_gateway_finds_a_transaction_without_asking_all_slaves(
             for raw in raws:
                 found = await search.find(keccak(raw))
                 assert found is not None
-                assert raw in found.entry
+                assert entry_of(found).raw == raw
             assert answered == {
                 "MultiGet": 2 * len(raws)
             }  # for the pointer, and for the transaction
