@@ -21,7 +21,7 @@ from msgspec import Struct
 
 from cluster.gateway.state_rows import StateRows
 from cluster.runtime.engine import load_machine, start_engine
-from quarkparsec.jsonrpc.gateway.call_scheduling import CallTurns, HeavyCalls
+from quarkparsec.jsonrpc.gateway.call_scheduling import SLICE_MS, CallTurns, HeavyCalls
 from quarkparsec.limits import SMALL_OUTPUT_BYTES_MAX
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.calls.block_rows import Row
@@ -151,25 +151,25 @@ class LocalCalls:
 
     def _schedule(self, job: _Job, has_rows: bool = True, _error: str = "") -> None:
         """Attempt `job` now or in its turn, or leave it to a sandbox unless it `has_rows`."""
-        turns = self._turns
         if not has_rows:
             _end(job, None)
-        elif turns:
-            turns.add(job.group.client, job)
-        elif (pause_ms := turns.pause_ms(monotonic() * 1000)) > 0:
-            turns.add(job.group.client, job)
-            self._loop.call_later(max(pause_ms / 1000, _PAUSE_S_MIN), self._take_turns)
-        else:
+        elif self._turns.may_run(monotonic() * 1000):
             self._attempt(job)
+        else:
+            if not self._turns:
+                self._loop.call_soon(self._take_turns, monotonic())
+            self._turns.add(job.group.client, job)
 
-    def _take_turns(self) -> None:
-        """Attempt the waiting calls for as long as there is time. This is scheduled whenever any wait."""
-        turns = self._turns
-        while turns:
-            if (pause_ms := turns.pause_ms(monotonic() * 1000)) > 0:
-                self._loop.call_later(max(pause_ms / 1000, _PAUSE_S_MIN), self._take_turns)
-                return
+    def _take_turns(self, since_s: float) -> None:
+        """Attempt waiting calls for one time slice. This is scheduled whenever any wait, last at `since_s`."""
+        turns, began_s = self._turns, monotonic()
+        end_s = began_s + max(SLICE_MS / 1000, began_s - since_s)
+        while turns and (now_s := monotonic()) < end_s and turns.pause_ms(now_s * 1000) <= 0:
             self._attempt(turns.pop()[1])
+        if turns:
+            pause_s = turns.pause_ms((now_s := monotonic()) * 1000) / 1000
+            pause_s = max(pause_s, _PAUSE_S_MIN) if pause_s > 0 else 0
+            self._loop.call_later(pause_s, self._take_turns, now_s + pause_s)
 
     def _attempt(self, job: _Job) -> None:
         """Run `job` once. Then end it, or fetch the rows that it lacks."""

@@ -25,6 +25,10 @@ SHARE: Final = 0.7
 SAVED_MS_MAX: Final = 1.5
 """The bucket's size. As it fills meanwhile, calls can then run for 5 ms without a pause."""
 
+SLICE_MS: Final = 0.3
+"""For how long waiting calls start in one iteration of the event loop. If the rest of the iteration has taken longer,
+they get as much time as that, so other requests can't starve them."""
+
 QUICK_MS: Final = 0.05
 """What a call counts as while it waits: about the time of a token's transfer."""
 
@@ -53,6 +57,10 @@ class CallTurns(Generic[Call]):
 
     def __bool__(self) -> bool:
         return bool(self._heap)
+
+    def may_run(self, now_ms: float) -> bool:
+        """Return whether a new call needn't wait."""
+        return not self._heap and now_ms >= self._free_at_ms
 
     def pause_ms(self, now_ms: float) -> float:
         """Return how long no call may start. It isn't positive if one may."""

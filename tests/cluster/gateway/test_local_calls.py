@@ -290,12 +290,13 @@ def test_an_endless_call_leaves_the_gateway_and_holds_up_no_other(tmp_path, monk
 def test_a_quick_call_overtakes_the_waiting_calls_of_another_client(tmp_path, monkeypatch) -> None:
     async def scene(node, *_) -> None:
         await node.call(CALL, 0)
-        pauses = cycle((0, 1))  # one call after each pause
+        pauses = cycle((0, 1, 1))  # one call after each pause
         monkeypatch.setattr(CallTurns, "pause_ms", lambda *_: next(pauses))
+        monkeypatch.setattr(CallTurns, "may_run", lambda *_: False)
         attempts = spy(monkeypatch, LightCalls, "attempt")
         calls = [CALL._replace(client="flood")] * 50 + [CALL._replace(client="quick")]
         await asyncio.gather(*[node.call(each, 0) for each in calls])
-        assert [attempt[-1].client for attempt in attempts].index("quick") == 2
+        assert [attempt[-1].client for attempt in attempts].index("quick") == 1
 
     play(tmp_path, "STOP", scene)
 

@@ -22,6 +22,17 @@ def test_the_calls_of_one_client_keep_their_order():
     assert not turns
 
 
+def test_a_new_call_overtakes_no_waiting_one_and_waits_for_an_empty_bucket():
+    turns = CallTurns()
+    assert turns.may_run(0)
+    turns.add("client", 0)
+    assert not turns.may_run(0)
+    turns.pop()
+    turns.charge("client", SAVED_MS_MAX + 7, 0)
+    assert not turns.may_run(7 / SHARE - 0.01)
+    assert turns.may_run(7 / SHARE + 0.01)
+
+
 def test_a_quick_client_waits_for_few_calls_of_any_flood():
     for seed in range(50):
         dice, turns = random.Random(seed), CallTurns()
