@@ -170,11 +170,10 @@ class CallDispatcher:
         limits = self._router.limits
         if answer.error == OUT_OF_GAS and answer.gas_used >= limits.call_gas:
             answer = replace(answer, error=f"{OUT_OF_GAS}; {limits.cite('rpc.gascap')}")
-        return error_of(
-            answer,
-            _unreachable_contract(answer, key),
-            development=self._router.genesis.development,
+        elsewhere = answer.stub and ContractElsewhere(
+            Recipient(answer.stub[0]), ShardKey(answer.stub[1]), key
         )
+        return error_of(answer, elsewhere, development=self._router.genesis.development)
 
     async def _ask(
         self,
@@ -276,9 +275,7 @@ class CallDispatcher:
             earliest = earliest_timestamp(self._router, block)
             plan = await next_plan(self._router, block)
             after = _environment_after(block, plan.timestamp, plan.base_fee, plan.seed, plan.rules)
-            if (
-                plan.timestamp == block.header.timestamp
-            ):  # that second may end before the block comes
+            if plan.timestamp == block.header.timestamp:  # that second may end first
                 return replace(
                     after, timestamp=plan.timestamp + 1, earlier_timestamp=plan.timestamp
                 )
@@ -306,11 +303,10 @@ def error_of(
 def environment_of(block: RootBlock) -> BlockEnvironment:
     """Return the values that a call can read of `block`."""
     header = block.header
-    base_fee = to_amount(header.base_fee)
     return BlockEnvironment(
         block.number,
         header.timestamp,
-        base_fee,
+        to_amount(header.base_fee),
         header.prevrandao,
         block.hash,
         block.shard_count,
@@ -354,11 +350,3 @@ def _encode_blocks(
             for block in blocks
         ]
     )
-
-
-def _unreachable_contract(answer: CallResponse, key: ShardKey) -> ContractElsewhere | None:
-    """Return the first contract that the call couldn't reach because its shard key differs from `key`, or None."""
-    if answer.stub is None:
-        return None
-    contract, contract_key = answer.stub
-    return ContractElsewhere(Recipient(contract), ShardKey(contract_key), key)

@@ -35,7 +35,7 @@ from cluster.limits import LARGE_PIECE_BYTES, LARGE_VIEW_ITEMS
 from cluster.network.forwarding import Forwarder
 from cluster.runtime.driver import now_ms
 from quarkparsec.chain.block import BodyEntry, RootBlock
-from quarkparsec.chain.rules import ChainRules, RuleChange
+from quarkparsec.chain.rules import RuleChange
 from quarkparsec.errors import (
     Rejected,
     Unavailable,
@@ -53,7 +53,6 @@ from quarkparsec.jsonrpc.node import (
     SlaveStatus,
     TransactionStatus,
 )
-from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.jsonrpc.pubsub.lost_arrivals import with_lost_arrivals
 from quarkparsec.root.blocks import swept_percent
 from quarkparsec.root.epoch_plan import EpochPlan
@@ -82,7 +81,6 @@ from quarkparsec.wire.development import (
     Settings,
 )
 from quarkparsec.wire.envelope import Message
-from quarkparsec.wire.network import NetworkOrder
 from quarkparsec.wire.operations import (
     ChangeRules,
     Cleared,
@@ -120,10 +118,15 @@ class ClusterNode:
         self.start: Final = router.start
         self.is_head_known: Final = router.root.is_head_known
         self.until_head_known: Final = router.root.until_head_known
-        self.block_hashes = router.root.hashes
+        self.first_rules: Final = identity.genesis.rules
+        self.is_development: Final = identity.genesis.development
+        self.filter_positions: Final = router.filter_positions
+        self.last_seen_head, self.change_producer = router.root.head, router.root.order
+        self.block_hashes, self.root_block_by_hash = router.root.hashes, router.root.by_hash
         self._admission: Final = admission
         self._search: Final = TransactionSearch(router)
         self._waits: Final = BlockWaits(router, self._search, admission)
+        self.until_blocks = self._waits.until_blocks
         self._worker_thread: Final = WorkerThread()
         self.network: Final = RangeServer(router, self.request_all, self._worker_thread)
         self._version: Final = version
@@ -162,16 +165,8 @@ class ClusterNode:
         return f"QuarkParsec/v{self._version}/{system}/python{platform.python_version()}"
 
     @property
-    def first_rules(self) -> ChainRules:
-        return self._genesis.rules
-
-    @property
     def first_kept(self) -> Epoch:
         return self._router.root.first_kept
-
-    @property
-    def filter_positions(self) -> FilterPositions:
-        return self._router.filter_positions
 
     @property
     def upstream(self) -> Forwarder | None:
@@ -182,9 +177,6 @@ class ClusterNode:
 
     def head(self) -> RootBlock:
         self._router.root.check_head_known()
-        return self._router.root.head()
-
-    def last_seen_head(self) -> RootBlock:
         return self._router.root.head()
 
     async def next_plan(self) -> EpochPlan:
@@ -305,12 +297,6 @@ class ClusterNode:
     async def last_kept_block(self, epoch: Epoch) -> RootBlock:
         return await self._root_block(epoch, or_earlier=True)
 
-    async def root_block_by_hash(self, block_hash: Hash32) -> RootBlock | None:
-        return await self._router.root.by_hash(block_hash)
-
-    async def until_blocks(self, number: int, hashes: Sequence[Hash32], client: str) -> None:
-        await self._waits.until_blocks(number, hashes, client)
-
     # --- transactions and logs
 
     async def find_transaction(
@@ -379,9 +365,6 @@ class ClusterNode:
     async def change_rules(self, change: RuleChange, *, is_dry_run: bool) -> RulesChanged:
         return await self._order(ChangeRules(change.encode(), is_dry_run), RulesChanged)
 
-    async def change_producer(self, order: NetworkOrder) -> Message:
-        return await self._router.root.order(order)
-
     async def ask_clock(self, order: ClockOrder) -> ClockStatus:
         return await self._order(order, ClockStatus)
 
@@ -412,11 +395,6 @@ class ClusterNode:
         return [ShardLoad(*figures) for figures in zip(transactions, sizes, strict=True)]
 
     # --- the user of a development chain
-
-    @property
-    def is_development(self) -> bool:
-        """Whether this is a development chain."""
-        return self._genesis.development
 
     async def order(self, order: Order) -> int:
         return (await self._order(order, CarriedOut)).value
