@@ -2,7 +2,8 @@
 
 The division is the fastest for wallets, whose requests need a little more CPU time in the gateways than in the
 slaves. So each kind gets about half. But a slave needs a shard, and the slave with the most shards limits the speed.
-The master needs little, and gets no core of its own.
+Slaves may therefore get two thirds of the cores. Gateways still get half then, and the two kinds share some: wallets
+leave slaves partly idle, and batches do the same to gateways. The master needs little, and gets no core of its own.
 """
 
 from __future__ import annotations
@@ -44,8 +45,7 @@ def choose(cores: int, shards: int, replicas: int = 1, slaves: int | None = None
     """Return the numbers of slaves and gateway processes for `cores`. `slaves` is the user's choice, if any."""
     if slaves is None:
         slaves = max(replicas, _fastest_slave_count(cores, shards))
-    # Each further replica brings a gateway of its own, a master and an etcd member.
-    return Choice(slaves, _gateway_count((cores - slaves) // replicas, slaves))
+    return Choice(slaves, _gateway_count(cores, slaves, replicas))
 
 
 def shards_for(cores: int) -> int:
@@ -96,8 +96,10 @@ def _do_shards_pay(cores: int) -> bool:
     return cores >= (BREAK_EVEN_CORES or math.inf)
 
 
-def _gateway_count(cores_left: int, slaves: int) -> int:
-    return max(1, min(cores_left, GATEWAYS_PER_SLAVE_MAX * slaves, GATEWAY_PROCESSES_MAX))
+def _gateway_count(cores: int, slaves: int, replicas: int = 1) -> int:
+    # Each further replica brings a gateway of its own, a master and an etcd member.
+    theirs = max(cores - slaves, cores // 2) // replicas
+    return max(1, min(theirs, GATEWAYS_PER_SLAVE_MAX * slaves, GATEWAY_PROCESSES_MAX))
 
 
 def _fastest_slave_count(cores: int, shards: int) -> int:
@@ -105,7 +107,7 @@ def _fastest_slave_count(cores: int, shards: int) -> int:
 
     def rates(slaves: int) -> tuple[float, float]:
         of_slaves = shards / math.ceil(shards / slaves) / (1 - GATEWAY_SHARE)
-        return min(of_slaves, _gateway_count(cores - slaves, slaves) / GATEWAY_SHARE), of_slaves
+        return min(of_slaves, _gateway_count(cores, slaves) / GATEWAY_SHARE), of_slaves
 
-    most = min(shards, SLAVES_MAX, max(SLAVES, cores - 1))
+    most = min(shards, SLAVES_MAX, max(SLAVES, 2 * cores // 3))
     return max(range(min(shards, SLAVES), most + 1), key=rates)

@@ -28,12 +28,13 @@ def test_a_small_machine_has_two_slaves_and_one_gateway(cores, shards, replicas,
         (3, 4, (2, 1)),
         (4, 1, (1, 2)),
         (4, 4, (2, 2)),
-        (6, 4, (2, 4)),
+        (5, 4, (2, 3)),
+        (6, 4, (4, 3)),
         (7, 4, (4, 3)),
         (8, 1, (1, 2)),
         (8, 4, (4, 4)),
-        (12, 8, (4, 8)),
-        (14, 8, (8, 6)),
+        (12, 8, (8, 6)),
+        (14, 8, (8, 7)),
         (20, 256, (9, 11)),
         (32, 4, (4, 8)),
         (32, 16, (16, 16)),
@@ -44,12 +45,12 @@ def test_a_larger_machine_gets_more_processes(cores, shards, expected):
     assert choose(cores, shards) == expected
 
 
-def test_there_are_never_more_processes_than_cores_or_more_slaves_than_shards():
+def test_at_most_a_sixth_of_the_cores_is_shared_and_no_slave_lacks_a_shard():
     for cores in range(3, 200):
         for shards in (1 << power for power in range(9)):
             slaves, gateways = choose(cores, shards)
             assert slaves <= shards
-            assert slaves + gateways <= cores
+            assert slaves + gateways <= cores * 7 / 6
 
 
 def test_gateways_get_about_half_of_the_cores_if_there_are_shards_enough():
@@ -57,8 +58,8 @@ def test_gateways_get_about_half_of_the_cores_if_there_are_shards_enough():
         assert 0.5 <= choose(cores, 256).gateways / cores <= 0.6
 
 
-def test_gateways_get_the_cores_that_the_users_slaves_leave():
-    assert choose(8, 8, slaves=6) == (6, 2)
+def test_gateways_get_the_cores_that_the_users_slaves_leave_but_at_least_half():
+    assert [choose(8, 8, slaves=slaves) for slaves in (3, 6)] == [(3, 5), (6, 4)]
 
 
 def test_a_later_start_keeps_the_layout_unless_it_names_gateways(tmp_path):
@@ -118,7 +119,7 @@ def test_a_file_with_an_impossible_number_of_processes_is_refused(tmp_path, coun
 
 @pytest.mark.parametrize(
     ("cores", "shards", "advice"),
-    [(5, 1, None), (6, 1, 2), (7, 1, 4), (8, 4, None), (8, 2, 4), (32, 4, 16)],
+    [(5, 1, None), (6, 1, 4), (7, 1, 4), (8, 4, None), (8, 2, 4), (32, 4, 16)],
 )
 def test_one_more_line_advises_more_shards_only_if_they_are_the_limit(
     tmp_path, monkeypatch, cores, shards, advice
