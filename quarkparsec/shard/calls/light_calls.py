@@ -65,6 +65,7 @@ overridden account or slot, or `_ITEM_BYTES` of data or code. An authorization c
 _ITEM_BYTES: Final = 512
 _SIGNATURE_ITEMS: Final = 16
 _BLOCK_ITEMS: Final = 16
+_LOG_ITEMS: Final = 8
 _DATA_BYTES_MAX: Final = INPUT_ITEMS_MAX * _ITEM_BYTES
 
 PRECOMPILE_GAS_MAX: Final = 20_000
@@ -340,7 +341,7 @@ def _check_results(simulated: Simulated) -> None:
     items = _BLOCK_ITEMS * len(simulated.blocks)
     for call in (call for block in simulated.blocks for call in block.calls):
         size_bytes = len(call.output) + sum(len(data) for _, _, data in call.logs)
-        items += 1 + len(call.logs) + size_bytes // _ITEM_BYTES
+        items += 1 + _LOG_ITEMS * len(call.logs) + size_bytes // _ITEM_BYTES
     if items > INPUT_ITEMS_MAX:
         raise TooHeavy
 

@@ -171,7 +171,9 @@ def simulation(blocks=1):
 
 
 AT_AND_PAST_A_LIMIT = {
-    "simulated logs": [("0 0 LOG0 " * (INPUT_ITEMS_MAX - 17 + n), simulation()) for n in (0, 1)],
+    "simulated logs": [
+        ("0 0 LOG0 " * ((INPUT_ITEMS_MAX - 17) // 8 + n), simulation()) for n in (0, 1)
+    ],
     "simulated output": [
         (f"{512 * (INPUT_ITEMS_MAX - 16) - 1 + n} 0 RETURN", simulation()) for n in (0, 1)
     ],
