@@ -96,8 +96,7 @@ class CallDispatcher:
         if self._local is None:
             return [None] * len(requests)
         environment = await self._environment(epoch, is_next=False)
-        if self._needs_key(requests[0]):
-            requests = await self._with_keys(requests)
+        requests = await self._prepared(requests, self._local)
         answers = await self._local.run(client, ReadOnlyCall, requests, environment, is_batch=True)
         self.counts["gateway"] += len(answers) - answers.count(None)
         return [
@@ -153,6 +152,7 @@ class CallDispatcher:
                 tuple([change.encode() for change in still_upcoming(parent)]),
             )
             if self._local is not None:
+                await self._local.state.locate([call.to for call in requests if call.to])
                 (answer,) = await self._local.run(
                     wanted.client, ReadOnlyCall, [query], environment
                 )
@@ -188,8 +188,7 @@ class CallDispatcher:
         Retries if shards are split or moved meanwhile.
         """
         if self._local is not None and answer_kind is not Traces:
-            if self._needs_key(request):
-                (request,) = await self._with_keys([request])
+            (request,) = await self._prepared([request], self._local)
             (answer,) = await self._local.run(request.client, kind, [request], environment)
             if answer is not None:
                 return self._counted(answer), request.frame_key
@@ -210,15 +209,18 @@ class CallDispatcher:
         self.counts["gateway"] += 1
         return raise_failure(answer)
 
-    def _needs_key(self, request: CallMessage) -> bool:
-        """Return whether the answer to `request` can depend on the shard key of its frames."""
-        return request.key is not None or self._router.genesis.contract_calls != "any_key"
-
-    async def _with_keys(self, requests: Sequence[CallMessage]) -> list[CallMessage]:
+    async def _prepared(
+        self, requests: Sequence[CallMessage], local: LocalCalls
+    ) -> Sequence[CallMessage]:
+        """Locate the targets of `requests`. Return the requests, with their frames' keys if answers depend on
+        those."""
+        known = local.state.contract_keys.get
+        if unknown := {call.to for call in requests if call.to and known(call.to) is None}:
+            await local.state.locate([*unknown])
+        if requests[0].key is None and self._router.genesis.contract_calls == "any_key":
+            return requests
         keys = await self._router.keys_of_calls(requests)
-        return [
-            request._replace(frame_key=key) for request, key in zip(requests, keys, strict=True)
-        ]
+        return [call._replace(frame_key=key) for call, key in zip(requests, keys, strict=True)]
 
     async def _send(self, query: OneCall, kind: type[Response]) -> Response:
         """Send `query` to a sandbox of its shard. While that slave is flooded, the shards take turns. Raises the

@@ -103,7 +103,7 @@ class LocalCalls:
         self.charge: Callable[[str, int], bool] = lambda _client, _units: True
         """Takes units from a client's budget, and returns whether it has had enough."""
         self._chain: Final = chain
-        self._state: Final = state
+        self.state: Final = state
         self._loop: Final = asyncio.get_running_loop()
         self._light: LightCalls | None = None
         self._loading: asyncio.Future[None] | None = None
@@ -132,7 +132,7 @@ class LocalCalls:
     ) -> asyncio.Future[Outcomes]:
         """Run the `calls` of `client`, as queries of this `kind`. The future has the response or the failure of each;
         None if it needs a sandbox, or if it `is_batch` and must run alone. Cancelling the future ends the calls."""
-        light, rows = self._light, self._state.after(Epoch(environment.epoch))
+        light, rows = self._light, self.state.after(Epoch(environment.epoch))
         done: asyncio.Future[Outcomes] = self._loop.create_future()
         if light is None or rows is None:
             _ = self.load()
@@ -204,7 +204,7 @@ class LocalCalls:
         elif job.rows > paid and not self.charge(job.group.client, job.rows - paid):
             _end(job, None)
         else:
-            self._state.fetch(job.group.setting.state.rows, missing, partial(self._schedule, job))
+            self.state.fetch(job.group.setting.state.rows, missing, partial(self._schedule, job))
 
     def _end_heavy(self, job: _Job) -> None:
         self._heavy.note(job.group.client, job.function, job.used_ms, monotonic() * 1000)

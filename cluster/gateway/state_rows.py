@@ -50,6 +50,7 @@ class StateRows:
         )
         self._tasks: Final[set[asyncio.Task[None]]] = set()
         self._lasting: Final = Lasting()
+        self.contract_keys: Final = self._lasting.contract_keys
         self._blocks: Final[Cache[tuple[Epoch, int], BlockRows]] = Cache(BLOCKS_MAX)
 
     def after(self, epoch: Epoch) -> BlockRows | None:
@@ -82,6 +83,13 @@ class StateRows:
         else:
             self._router.multi_gets.get_rows(wanted, rows.place.shard_count, rows.epoch, store)
 
+    async def locate(self, recipients: Sequence[Recipient]) -> None:
+        """Find out from the directory where the contracts among `recipients` live, if it answers."""
+        with suppress(Unavailable):
+            for recipient, (key, is_contract) in (await self._router.locate(recipients)).items():
+                if is_contract:
+                    self.contract_keys.put(recipient, key)
+
     async def account(self, recipient: Recipient, epoch: Epoch) -> Account | None:
         """Return the account of `recipient` after `epoch`. Raises Unavailable, PrunedHistory."""
         try:
@@ -108,7 +116,7 @@ class StateRows:
         head, nonce = self._router.root.head(), None
         shard_id = home_key(recipient) % head.shard_count
         try:
-            if recipient != HISTORY_ADDRESS:
+            if recipient != HISTORY_ADDRESS and self.contract_keys.get(recipient) is None:
                 get = self._router.multi_gets.get
                 nonce = await get(shard_id, head.shard_count, head.number, NONCE + recipient)
         except Unavailable:

@@ -42,12 +42,12 @@ class Lasting:
         self.codes: Final[Cache[bytes, bytes]] = Cache(CODE_CACHE_MAX)
         self.guesses: Final[dict[Row, Any]] = {}
         """The last values of contracts' accounts and words, at any block. It is emptied when it is full."""
+        self.contract_keys: Final[Cache[Recipient, ShardKey]] = Cache(KNOWN_ROWS_MAX)
+        """Where contracts live. A call looks there first, and so doesn't depend on the shard of a contract's home."""
 
 
 class BlockRows:
     """The state of all shards after `epoch`; a `ShardRows`."""
-
-    is_in_shard: Final = False
 
     def __init__(self, epoch: Epoch, shard_count: int, lasting: Lasting) -> None:
         self.epoch: Final = epoch
@@ -58,6 +58,7 @@ class BlockRows:
         self.missing: dict[Row, None] = {}
         """The rows for which the current run has got guesses."""
         self.guesses: Final = lasting.guesses
+        self.contract_keys: Final = lasting.contract_keys
         self._codes: Final = lasting.codes
         self._mask: Final = shard_count - 1
         self._shards_with_code: Final[dict[Hash32, int]] = {}
@@ -79,6 +80,7 @@ class BlockRows:
                 rows[row] = account = Account.decode(value) if value else None
                 if account and account.code_hash != EMPTY_HASH:
                     guesses[row] = account
+                    self.contract_keys.put(Recipient(row[1][len(ACCOUNT) :]), account.shard_key)
             else:
                 self._codes.put(row[1][len(CODE) :], value)
 
@@ -89,7 +91,10 @@ class BlockRows:
             entry = self.rows[row]
         else:
             self.missing[row] = None
-            entry = self.guesses.get(row)
+            if (entry := self.guesses.get(row)) is None and self.contract_keys.get(
+                recipient
+            ) == key:
+                raise Unavailable("a contract hasn't been fetched yet")  # no guess has its code
             entry = entry or Account(Nonce(0), _PLENTY, EMPTY_TRIE_ROOT, EMPTY_HASH, key)
         if entry is not None:
             self._shards_with_code[entry.code_hash] = row[0]

@@ -1,7 +1,8 @@
 """A unified view of all shards' accounts after one epoch, so that a call finds every account wherever it runs.
 
 An account is looked up in the call's own shard first, and then by following a forwarding pointer, or at its home
-(`state.visibility`). A gateway has no shard of its own, and begins at the home.
+(`state.visibility`). A gateway has no shard of its own. It begins where it knows a contract to live, and otherwise at
+the home.
 
 If a call names an account with an explicit shard key, it gets the user's account under that key. A contract is the
 same under every key.
@@ -52,8 +53,9 @@ class ClusterState:
         """Find the account of `recipient` in whichever shard it lives. Return None if it doesn't exist."""
         home = home_key(recipient)
         tried_keys: list[ShardKey] = []
-        is_in_shard = self._shards.is_in_shard or self._named
-        first = ShardKey(self._shards.place.shard_id) if is_in_shard else home
+        first, known = ShardKey(self._shards.place.shard_id), self._shards.contract_keys
+        if known is not None and not self._named:
+            first = home if (key := known.get(recipient)) is None else key
         found, key = self._look_up(recipient, first, home, home)
         while key is not None and key not in tried_keys:
             tried_keys.append(key)

@@ -22,7 +22,7 @@ from quarkparsec.wire.borrowing import EntryCopy
 class PastShards:
     """The state of all shards after a reader's epoch, divided into the `shard_count` shards of that time."""
 
-    is_in_shard: Final = True
+    contract_keys: Final = None
 
     def __init__(self, reader: ShardRows, shard_count: int) -> None:
         self.word: Final = reader.word

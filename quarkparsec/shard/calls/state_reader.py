@@ -85,8 +85,8 @@ class ShardRows(Protocol):
         """The shard in which the call runs."""
 
     @property
-    def is_in_shard(self) -> bool:
-        """Whether the rows of that shard are cheaper than the others."""
+    def contract_keys(self) -> Cache[Recipient, ShardKey] | None:
+        """Where contracts probably live; None if the rows of that shard are cheaper than the others."""
 
     def entry(self, recipient: Recipient, key: ShardKey) -> Account | None: ...
 
@@ -124,7 +124,7 @@ class StateReader:
     Reads raise Elsewhere, Unavailable, PrunedHistory.
     """
 
-    is_in_shard: Final = True
+    contract_keys: Final = None
 
     def __init__(
         self, snapshot: Reader, ask: AskAny, kept: KeptRows, shard_count: int, epoch: int

@@ -28,7 +28,7 @@ from quarkparsec.jsonrpc.service import Service
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.calls.light_calls import LightCalls
 from quarkparsec.shard.queries.accounts import AccountInfo, ReadAccount, ReadPendingNonce, info_of
-from quarkparsec.types import Gas, Recipient
+from quarkparsec.types import Gas, Recipient, home_key
 from tests.cluster.one_loop import (
     ALICE,
     CAROL,
@@ -197,6 +197,29 @@ def play(tmp_path: Path, program: str, scene, storage=None) -> None:
 
 
 CALL = CallMessage(USERS[0], PLACED, Gas(3_000_000))
+
+
+@pytest.mark.parametrize(
+    "method", ["eth_call", "eth_estimateGas", "eth_createAccessList", "eth_simulateV1"]
+)
+def test_a_call_asks_nothing_of_the_home_of_its_contract(tmp_path, monkeypatch, method):
+    sender = next(user for user in map(recipient_of, KEYS) if home_key(user) % 4 != 1)
+
+    async def scene(node, router, _) -> None:
+        messages = spy(monkeypatch, router.slaves, "request_replica")
+        service = Service(node, METHODS, together=together, report_fault=pytest.fail)
+        client = Client("127.0.0.1", lambda _: True, lambda _: True, asyncio.Semaphore(4))
+        call = {"from": data(sender), "to": data(PLACED), "data": "0x01"}
+        params = {"blockStateCalls": [{"calls": [call]}]} if method == "eth_simulateV1" else call
+        body = orjson.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": [params]})
+        assert "result" in orjson.loads(await service.handle(body, client))
+        assert await node.pending_nonce(PLACED) == 1
+        assert node.call_counts == {"gateway": 1, "sandbox": 0}
+        keys = [key for shard, asked, _ in messages if shard == 1 for key in asked.keys]
+        assert home_key(PLACED) % 4 == 1
+        assert not any(PLACED in key for key in keys)
+
+    play(tmp_path, "1 0 SSTORE", scene)
 
 
 def test_concurrent_requests_share_one_message_for_each_shard(tmp_path, monkeypatch) -> None:
