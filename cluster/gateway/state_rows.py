@@ -52,17 +52,18 @@ class StateRows:
         self._lasting: Final = Lasting()
         self.contract_keys: Final = self._lasting.contract_keys
         self._blocks: Final[Cache[tuple[Epoch, int], BlockRows]] = Cache(BLOCKS_MAX)
+        """By their block and the head, because a new head may split shards or prune that block's state."""
 
     def after(self, epoch: Epoch) -> BlockRows | None:
         """Return the rows of the state after `epoch`, or None if only a shard can interpret them: the user of a
         development chain changes them without a block, and before a migration, homes had no forwarding pointers."""
         if epoch < self._first_epoch:
             return None
-        shard_count = self._router.root.head().shard_count
-        rows = self._blocks.get((epoch, shard_count))
+        head = self._router.root.head()
+        rows = self._blocks.get((epoch, head.number))
         if rows is None or len(rows.rows) > KNOWN_ROWS_MAX:
-            rows = BlockRows(epoch, shard_count, self._lasting)
-            self._blocks.put((epoch, shard_count), rows)
+            rows = BlockRows(epoch, head.shard_count, self._lasting)
+            self._blocks.put((epoch, head.number), rows)
         return rows
 
     def fetch(

@@ -222,6 +222,20 @@ def test_a_call_asks_nothing_of_the_home_of_its_contract(tmp_path, monkeypatch, 
     play(tmp_path, "1 0 SSTORE", scene)
 
 
+def test_an_old_block_is_read_anew_after_each_block_which_may_have_pruned_it(
+    tmp_path, monkeypatch
+):
+    async def scene(node, router, admission) -> None:
+        balance = (await node.account(USERS[0], 0)).balance
+        sent = await admit(admission, transfer(ALICE, ALICE, 0))
+        assert await node.committed(sent.transaction_hash, "", int(1_000 * PATIENCE_S))
+        messages = spy(monkeypatch, router.slaves, "request_replica")
+        assert [(await node.account(USERS[0], 0)).balance for _ in range(2)] == [balance] * 2
+        assert len(messages) == 1
+
+    play(tmp_path, "STOP", scene)
+
+
 def test_concurrent_requests_share_one_message_for_each_shard(tmp_path, monkeypatch) -> None:
     async def scene(node, router, admission) -> None:
         sent = await admit(admission, transfer(ALICE, ALICE, 0))
