@@ -6,15 +6,16 @@ import pytest
 
 from cluster.gateway.block_waits import BlockWaits
 from cluster.gateway.transaction_search import TransactionSearch
-from cluster.slave import multi_get_server
 from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.root import schedule
+from quarkparsec.shard.blocks.recent import RecentTransactions
 from quarkparsec.shard.queries.accounts import ReadAccount
 from tests.cluster.gateway.node_scenes import ENDLESS_MS, HOME, ask, send
 from tests.cluster.moving_cluster import until
 from tests.cluster.one_loop import ALICE, BOB, make_identity, running, transfer
 from tests.cluster.steady_loop import run_steadily
 from tests.patience import PATIENCE_S
+from tests.spies import spy
 
 pytestmark = pytest.mark.slow
 
@@ -89,12 +90,9 @@ def test_a_read_that_overtakes_the_masters_news_is_answered(tmp_path, shards, mo
 
 
 def test_a_receipt_is_looked_for_in_the_senders_shard_only(tmp_path, monkeypatch):
-    searched, find = set(), multi_get_server.find_transaction
-    monkeypatch.setattr(
-        multi_get_server, "find_transaction", lambda *it: searched.add(it[0]) or find(*it)
-    )
+    searches = spy(monkeypatch, RecentTransactions, "find")  # where each search in a shard begins
     ask(tmp_path, lambda node: pay(node, 0))
-    assert searched == {2}
+    assert {recent._shard_id for recent, _ in searches} == {2}
 
 
 @pytest.mark.parametrize("count", [1, 2], ids=["alone", "in a batch"])

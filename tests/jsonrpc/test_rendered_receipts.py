@@ -3,7 +3,6 @@
 import orjson
 import pytest
 
-from cluster.gateway.cluster_node import ClusterNode
 from quarkparsec.jsonrpc import rendered_receipts, service
 from quarkparsec.shard.queries import receipt_json
 from tests.jsonrpc.accounts import text
@@ -15,7 +14,7 @@ from tests.spies import spy
 def answer(chain, door, monkeypatch):
     """Gives the text of the receipts of the busy block, of which one is long, and one has reverted."""
     chain.mine(*busy_block())
-    monkeypatch.setattr(ClusterNode, "is_development", False)  # or the gateway renders them all
+    monkeypatch.setattr(chain.node, "is_development", False)  # or the gateway renders them all
     texts, encode = [], service.encode_result
 
     def keep_text(request_id, result):

@@ -96,7 +96,7 @@ def test_a_new_host_gets_slaves_for_its_cores_under_unused_names():
         cluster(3)[0], "z", NewHost(None, None, None, 6), 16, ["slave-9", "etcd-20"]
     )
     assert [(it.name, it.port) for it in change.slaves] == [
-        (f"slave-1{i}", 18_546 + i) for i in range(3)
+        (f"slave-1{i}", 18_546 + i) for i in range(4)
     ]
     assert [(it.name, it.admin.host, it.processes) for it in change.gateways] == [
         ("gateway-10", "z", 3)
