@@ -212,8 +212,7 @@ class CallDispatcher:
     async def _prepared(
         self, requests: Sequence[CallMessage], local: LocalCalls
     ) -> Sequence[CallMessage]:
-        """Locate the targets of `requests`. Return the requests, with their frames' keys if answers depend on
-        those."""
+        """Locate the targets of `requests`, and return the requests, with their frames' keys if those matter."""
         known = local.state.contract_keys.get
         if unknown := {call.to for call in requests if call.to and known(call.to) is None}:
             await local.state.locate([*unknown])

@@ -114,10 +114,10 @@ class StateRows:
 
     async def pending_nonce(self, recipient: Recipient) -> int:
         """Return the next nonce of `recipient` after its transactions in the txpool. Raises Unavailable."""
-        head, nonce = self._router.root.head(), None
-        shard_id = home_key(recipient) % head.shard_count
+        head, nonce, home = self._router.root.head(), None, home_key(recipient)
+        shard_id = home % head.shard_count
         try:
-            if recipient != HISTORY_ADDRESS and self.contract_keys.get(recipient) is None:
+            if recipient != HISTORY_ADDRESS and self.contract_keys.get(recipient) in (None, home):
                 get = self._router.multi_gets.get
                 nonce = await get(shard_id, head.shard_count, head.number, NONCE + recipient)
         except Unavailable:

@@ -91,9 +91,8 @@ class BlockRows:
             entry = self.rows[row]
         else:
             self.missing[row] = None
-            if (entry := self.guesses.get(row)) is None and self.contract_keys.get(
-                recipient
-            ) == key:
+            entry = self.guesses.get(row)
+            if entry is None and self.contract_keys.get(recipient) == key:
                 raise Unavailable("a contract hasn't been fetched yet")  # no guess has its code
             entry = entry or Account(Nonce(0), _PLENTY, EMPTY_TRIE_ROOT, EMPTY_HASH, key)
         if entry is not None:

@@ -62,6 +62,8 @@ REPEATED_FUNCTIONS_MAX: Final = 4
 
 _REUSED_ROWS_MAX: Final = 4_096
 _REUSED_CODE_BYTES_MAX: Final = 2**20
+"""A reader that holds more isn't kept for the next call, which may need the memory."""
+
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 _UNTRUE_ROOTS: Final = (EMPTY_TRIE_ROOT, UNSEALED_ROOT)
