@@ -52,7 +52,7 @@ def check_books(data_dir: Path, *, whole: bool) -> None:
         auditor = Auditor(databases, lambda _, epochs: epochs)
         head = auditor.head()
         auditor.check(Epoch(0) if whole else head, head, replay=whole)
-        assert auditor.findings.noted == []
+        assert auditor.findings.noted == [], auditor.findings.noted
         assert auditor.money is not None
 
 
