@@ -14,7 +14,7 @@ for one transaction.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from itertools import repeat
 from typing import Any, Final, NamedTuple
 
@@ -77,6 +77,10 @@ class Journal:
         self.version = object()
         """A token that is replaced whenever a word or a code may have changed. Until then, an interpreter may cache
         those. All such writes go through `_set` or `_set_word`."""
+        self.instruction: Callable[[], int] = int
+        """Returns a number for the instruction that is reading a word; 0 unless the interpreter sets this."""
+        self.signature_checks: dict[bytes, bytes] | None = None
+        """If calls usually run twice on this journal: the outputs of signature checks, by contract ‖ input."""
         self.notes_all_spread_slots = True
         """Whether every transaction's use of a spread contract's slot must be recorded, as locks require. If not, an
         interpreter may cache those slots, too."""

@@ -35,6 +35,10 @@ borrowed it is in a block."""
 STALE_WORDS_MAX: Final = 50_000
 """Storage words of which a shard keeps stale copies. Each takes about 200 bytes."""
 
+GUESSES_MAX: Final = 2**14
+"""Instructions for which a word is remembered as a guess: 2 MB. A large contract reads storage in a few hundred
+places."""
+
 UNSEEN_AMOUNT: Final = 2**96
 """The placeholder for a value of a mapping. Most are balances and allowances, and this much is enough for most
 calls."""
@@ -118,6 +122,14 @@ class StaleCopies:
         self._contracts: Final[Cache[Recipient, Account]] = Cache(STALE_CONTRACTS_MAX)
         self._codes: Final[Cache[Recipient, bytes]] = Cache(STALE_CODES_MAX)
         self._words: Final[Cache[bytes, bytes]] = Cache(STALE_WORDS_MAX)
+        self._usual_words: Final[dict[int, int]] = {}
+
+    def usual_words(self) -> dict[int, int]:
+        """Return the word that each instruction usually reads, for the caller to use and to fill. They are
+        forgotten once there are too many."""
+        if len(self._usual_words) > GUESSES_MAX:
+            self._usual_words.clear()
+        return self._usual_words
 
     def share_memory(self, sharers: int) -> None:
         """Keep fewer copies, because `sharers` shards share the process's memory."""

@@ -6,11 +6,15 @@
     recipient ‖ EXISTS   0. The owner refuses this key unless the account exists
 
 A word that the table lacks is *guessed*, and so is whether an account of another shard has code. The table's user
-must have the owners confirm both. A run that would change more than these words is *barred*.
+must have the owners confirm both. A word that the shard has never seen is guessed to be what the same
+instruction usually finds: so an unknown holder has enough tokens, and isn't on the blocklist.
+
+A run that would change more than these words is *barred*.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Final, NoReturn
 
@@ -50,6 +54,7 @@ KEYS_MAX: Final = 100_000
 """The most keys in a table. With their words, they fill less than a third of the largest message."""
 
 _NO_KEY: Final = b""
+_SAMPLES_MAX: Final = 32
 
 
 class WordTable:
@@ -63,12 +68,15 @@ class WordTable:
         self.shard: Final = shard
         self.stale: Final = stale
         self._recent: Final = recent
+        self._usual_words: Final = stale.usual_words()
+        self._guessed_by: Final = defaultdict[int, list[bytes]](list)
         self.first: Final[dict[bytes, int]] = {}
         """The words before the first call."""
         self.words: Final[dict[bytes, int]] = {}
         self.guessed: Final[set[bytes]] = set()
         self.unseen_word = 0
-        """The value that is guessed for an entry of a mapping that this shard has never seen."""
+        """The value that is guessed for an entry of a mapping that this shard has never seen, if the reading
+        instruction has no usual word."""
         self.barred: Final[set[bytes]] = {_NO_KEY}
         self.contracts: Final[dict[bytes, Entry | None]] = {}
         """For each account that was looked up: an entry with its code hash, shard key and spread mode, or None if it
@@ -97,14 +105,26 @@ class WordTable:
         )
         return other
 
-    def word(self, key: bytes) -> int:
+    def word(self, key: bytes, instruction: int = 0) -> int:
         """Return the current word of `key`. On first use, read it from this shard or guess it, and record it in
-        `guessed`."""
+        `guessed`. `instruction` identifies the reading instruction, if it is known."""
         word = self.words.get(key)
         if word is None:
             self.guessed.add(key)
-            word = self.first[key] = self.words[key] = self._guess(key)
+            word = self.first[key] = self.words[key] = self._guess(key, instruction)
+            if instruction:
+                self._guessed_by[instruction].append(key)
         return word
+
+    def learn_usual_words(self) -> None:
+        """Remember what each instruction usually finds, from the guesses that have been confirmed or corrected.
+
+        That is the upper quartile: a large balance harms no call, and a flag that stops calls is rarely set.
+        """
+        for instruction, keys in self._guessed_by.items():
+            sample = keys[:: len(keys) // _SAMPLES_MAX + 1]
+            if words := sorted([self.first[key] for key in sample if key not in self.guessed]):
+                self._usual_words[instruction] = words[3 * len(words) // 4]
 
     def look_up(self, recipient: Recipient) -> Entry | None:
         """Return the known or guessed contract at `recipient`; None if the account seems to have no code."""
@@ -143,9 +163,9 @@ class WordTable:
         self.read.add(_NO_KEY)
         raise KeysNeeded
 
-    def _guess(self, key: bytes) -> int:
-        """Return the first value for `key`: the real one if this shard holds it, or else a recently seen one, or a
-        default."""
+    def _guess(self, key: bytes, instruction: int) -> int:
+        """Return the first value for `key`: the real one if this shard holds it, or else a recently seen one, or
+        the usual one for `instruction`, or a default."""
         (holder, shard_key), slot = self.place(key), Slot(key[RECIPIENT_BYTES:])
         if slot == EXISTS:
             return 0
@@ -156,7 +176,7 @@ class WordTable:
         if word is None and (word := self.stale.seen_word(holder + slot)) is None:
             if not slot:
                 return account.balance if (account := self.stale.contract(holder)) else 0
-            return 0 if is_variable(slot) else self.unseen_word
+            return 0 if is_variable(slot) else self._usual_words.get(instruction, self.unseen_word)
         return word
 
     # --- what the journal asks (`readers.protocols`)
@@ -204,6 +224,7 @@ class WordJournal(Journal):
     def __init__(self, table: WordTable) -> None:
         super().__init__(table, table)
         self.table: Final = table
+        self.signature_checks = {}
         self.overwritten: Final[dict[bytes, int]] = {}
         """The words before the running call, for the slots that it has written."""
 
@@ -226,7 +247,7 @@ class WordJournal(Journal):
         table, key = self.table, recipient + slot
         table.read.add(key)
         word = table.words.get(key)
-        return table.word(key) if word is None else word
+        return table.word(key, self.instruction()) if word is None else word
 
     def spread_word(self, contract: Recipient, slot: Slot) -> int:
         return self.storage(part_of(contract, slot), slot)

@@ -69,6 +69,8 @@ class Pattern:
         self._samples = 1
         self.reads_storage = False
         """Whether most runs have used a key that is derived from a stored word, and whose own word wasn't zero."""
+        self.is_reliable = True
+        """Whether the pattern has named all keys of nearly all recent calls. If not, calls find their keys by a run."""
         self._adopt(uses)
 
     def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:
@@ -117,6 +119,18 @@ class Pattern:
             count += sum([keys[key].is_conflict_key for key in keys.keys() - run.seen])
             count += sum([not keys[key].amount for key in keys if run.added.get(key)])
         return count
+
+    def judge(self, samples: Sequence[Sample]) -> None:
+        """Set `is_reliable` from `samples`. One call with other keys can change a word that all calls of the later
+        legs use, so at most one in eight may have any."""
+        wrong = 0
+        for call, run in samples:
+            values = self.formulas.values(call, run.seen.get)
+            named = [use.key(values) for use in self.uses] + [
+                values[each] for each in self.callees
+            ]
+            wrong += bool(run.seen.keys() - named - {call.sender})
+        self.is_reliable = 8 * wrong <= len(samples)
 
     def check(self, samples: Sequence[Sample]) -> None:
         """Refine the pattern: keep the keys that a third of `samples` confirm, and the amounts that most of them

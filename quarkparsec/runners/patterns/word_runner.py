@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
 from typing import Final
 
 from msgspec import Struct
 
+from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import ExecutionFault, Rejected
@@ -14,7 +17,7 @@ from quarkparsec.runners.batch import BATCH_GAS_MAX, BatchAborts, done_of, speci
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
-from quarkparsec.runners.validity import GasTerms
+from quarkparsec.runners.validity import GasTerms, gas_terms
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.missing import KeysNeeded
@@ -41,6 +44,7 @@ class WordRunner:
         self.journal: Final = WordJournal(table)
         self._block: Final = block
         self._special: Final = special_targets(block)
+        self._always_warm: Final = frozenset([block.coinbase, *PRECOMPILES[block.fork]])
         self._aborts: Final = BatchAborts()
         # The history contract isn't stored, and the check of a transaction reads roles under other keys.
         table.barred.update([HISTORY_ADDRESS, *ROLE_CONTRACTS])
@@ -57,8 +61,10 @@ class WordRunner:
         try:
             terms = dispatch.check_on_journal(journal, call, block)
             read.discard(call.sender)
-            if trial is FIRST_TRIAL and (run := self._run_as_batch(call, terms)):
-                return run
+            is_ordinary = trial is FIRST_TRIAL and call.gas_limit <= BATCH_GAS_MAX
+            if is_ordinary and (code := self._ordinary_code(call)):
+                for run in self._run_batch([(call, terms, code)]):
+                    return run
             done = dispatch.load_evm()(journal, call, block, terms, trial)
         except (Rejected, KeysNeeded, ExecutionFault):
             return WordRun(None, {}, {}, is_barred=True)
@@ -83,35 +89,83 @@ class WordRunner:
         is_barred = not table.barred.isdisjoint(read)
         return WordRun(done if isinstance(done, Done) else None, seen, added, is_barred)
 
-    def _run_as_batch(self, call: Transaction, terms: GasTerms) -> WordRun | None:
-        """Run the validated `call` as a `batch` of one, which is faster because it bypasses the journal. Return None
-        if the call needs more than a batch supports."""
-        table, journal, block, to = self.table, self.journal, self._block, call.to
-        is_usual = not (call.value or call.access_list or call.authorizations)
-        if not (is_usual and to in table.at_hand and to and call.gas_limit <= BATCH_GAS_MAX):
-            return None
-        code = journal.code(to)
-        if code[0] == RESERVED_BYTE or to in self._special or self._aborts.excludes(call):
-            return None
-        calls = [(call, call.gas_limit - terms.intrinsic_gas, terms.gas_price, code)]
+    def run_ahead(self, calls: Iterable[Transaction]) -> list[WordRun]:
+        """Run the first of `calls` as one batch, each on the words that the earlier ones leave, and return their
+        runs. The table keeps its words, and the senders' nonces and balances aren't checked.
+
+        The batch ends before the first call that needs more than a batch supports.
+        """
+        table, block, gas, batch = self.table, self._block, BATCH_GAS_MAX, []
+        if block.permissions.sender_roles or block.permissions.deployer_roles:
+            return []
+        table.entries.clear()
+        self.journal.begin_transaction(self.journal.frame_key)
+        with suppress(Rejected, KeysNeeded):
+            for call in calls:
+                gas -= call.gas_limit
+                is_usual = call.max_fee_per_gas >= block.base_fee and not table.look_up(
+                    call.sender
+                )
+                if gas < 0 or not (is_usual and (code := self._ordinary_code(call))):
+                    break
+                batch.append((call, gas_terms(call, block), code))
+        table.read.clear()
+        runs = self._run_batch(batch) if batch else []
+        for (call, _, _), run in reversed([*zip(batch, runs, strict=False)]):
+            table.words[call.sender] -= run.added[call.sender]
+            table.words.update(run.seen)
+        self.journal.version = object()
+        return runs
+
+    def _ordinary_code(self, call: Transaction) -> bytes:
+        """Return the code of the target of `call` if a batch can run the call, and otherwise b"". Raises KeysNeeded."""
+        to = call.to
+        if call.value or call.access_list or call.authorizations or not to or to in self._special:
+            return b""
+        code = b"" if self._aborts.excludes(call) else self.journal.code(to)
+        return code if code and code[0] != RESERVED_BYTE else b""
+
+    def _run_batch(self, batch: Sequence[tuple[Transaction, GasTerms, bytes]]) -> list[WordRun]:
+        """Run the calls of `batch`, each given with its terms and its target's code, and add their amounts to the
+        table. That bypasses the journal, and stops before a call that needs more than a batch supports.
+
+        Every run counts as having seen what is in `table.read` at the start.
+        """
+        table, journal, block = self.table, self.journal, self._block
+        words, shared = table.words, [*table.read]
+        calls = [
+            (call, call.gas_limit - terms.intrinsic_gas, terms.gas_price, code)
+            for call, terms, code in batch
+        ]
         results, version = dispatch.load_batch_runner()(journal, block, calls, self._word, True)
-        self._aborts.note(len(results), None if results else call)
-        if not results:
-            journal.version = version
-            return None
-        (result,), words, read = results, table.words, table.read
-        done = done_of(result, call, terms.floor_gas, terms.tip)
-        read.update(result.accessed)
-        seen, added = {key: words[key] for key in read if key in words}, {}
-        for key, word in result.changed.items():
-            words[key] = new = int.from_bytes(word)
-            added[key] = (new - seen[key]) & WORD_MAX
-        added[call.sender] = change = NONCE - done.gas_used * terms.gas_price
-        words[call.sender] += change
-        journal.version = object() if block.coinbase in read else version
-        return WordRun(done, seen, added, not table.barred.isdisjoint(read))
+        self._aborts.note(len(results), calls[len(results)][0] if calls[len(results) :] else None)
+        # The interpreter reports neither the accounts that are always warm, nor a contract that reads its own balance.
+        shared += table.read & self._always_warm
+        shared += [recipient for recipient in table.entries if self._has_evm_code(recipient)]
+        runs = []
+        for (call, terms, _), result in zip(batch, results, strict=False):
+            done, read = (
+                done_of(result, call, terms.floor_gas, terms.tip),
+                result.accessed + shared,
+            )
+            if call.to and call.to not in table.at_hand:
+                read.append(call.to)
+            seen, added = {key: words[key] for key in read if key in words}, {}
+            for key, word in result.changed.items():
+                words[key] = new = int.from_bytes(word)
+                added[key] = (new - seen[key]) & WORD_MAX
+            added[call.sender] = change = NONCE - done.gas_used * terms.gas_price
+            words[call.sender] += change
+            runs.append(WordRun(done, seen, added, not table.barred.isdisjoint(read)))
+        # The coinbase is always warm, so the next run could use its cached code without recording a read.
+        journal.version = object() if block.coinbase in table.read else version
+        return runs
+
+    def _has_evm_code(self, recipient: Recipient) -> bool:
+        contract = self.table.contracts.get(recipient)
+        code = contract and self.table.known_code(contract)
+        return bool(code and code[0] != RESERVED_BYTE)
 
     def _word(self, recipient: Recipient, slot: Slot) -> int:
-        key = recipient + slot
-        word = self.table.words.get(key)
-        return self.table.word(key) if word is None else word
+        word = self.table.words.get(key := recipient + slot)
+        return self.table.word(key, self.journal.instruction()) if word is None else word

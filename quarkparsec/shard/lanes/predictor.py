@@ -73,15 +73,15 @@ class Predictor:
         """Return the cache key that all calls with the same pattern as `call` share."""
         return _name(call, self._patterns.get(function_of(call)))
 
-    def is_due(self, call: Transaction, runs: int = STUDY_RUNS) -> bool:
+    def is_due(self, call: Transaction, runs: int = STUDY_RUNS, name: bytes = b"") -> bool:
         """Count `runs` mispredicted runs for calls like `call`, and return whether to study such a call now.
 
         That is so when the count reaches the cost of a study, and each time it doubles, unless the block has had
-        STUDIES_MAX.
+        STUDIES_MAX. `name` chooses another count than that of the call's pattern.
         """
         if self._studies >= STUDIES_MAX:
             return False
-        name = self.name_of(call)
+        name = name or self.name_of(call)
         before = self._misses.get(name) or 0
         self._misses.put(name, after := before + min(runs, STUDY_RUNS))
         return (after // STUDY_RUNS).bit_length() > (before // STUDY_RUNS).bit_length()

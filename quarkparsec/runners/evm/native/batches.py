@@ -2,7 +2,8 @@
 subset.
 
 Such a call has no value, and its sender isn't charged yet (`runners.batch`). So the host *gives up* a call that
-asks for more than words, codes and precompiled contracts: it undoes that call, and the batch ends before it.
+asks for more than words, codes, precompiled contracts, block hashes and the balances of contracts: it undoes that
+call, and the batch ends before it.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from quarkparsec.runners.evm.native.host import (
     COMPUTE,
     END,
     NO_REQUEST,
+    READ_ACCOUNT,
     READ_CODE,
     READ_WORD,
     Host,
@@ -88,7 +90,7 @@ class BatchHost(Host):
         batch at a call that makes any other request, or whose effects a `BatchResult` can't express."""
         while True:
             request = self._run_until_request(request)
-            if request in (READ_WORD, READ_CODE, COMPUTE, CHECK_TIME):
+            if request in (READ_WORD, READ_CODE, READ_ACCOUNT, COMPUTE, CHECK_TIME):
                 return request
             if not self._can_report(request, self._reports_accesses):
                 return self.give_up()

@@ -30,9 +30,10 @@ from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.native import layout as at
 from quarkparsec.runners.evm.native.analyses import Analyses
 from quarkparsec.runners.evm.native.flushing import Flusher
-from quarkparsec.runners.evm.native.host import CACHEABLE, END, PAY, READ_WORD
+from quarkparsec.runners.evm.native.host import CACHEABLE, END, PAY, READ_ACCOUNT, READ_WORD
 from quarkparsec.runners.evm.native.layout import (
     BOX,
+    FRAME,
     FRAMES,
     KEPT_BYTES,
     RETURNED,
@@ -62,6 +63,7 @@ _pack_call: Final = Struct("<q2Q2q12x20s12x20s32s").pack
 read_slot: Final = Struct(f"<{BOX.key}x20s32s").unpack_from
 _decode_results: Final = msgpack.Decoder(list[BatchResult]).decode
 _RESULT: Final = slice(BOX.result, BOX.result + WORD)
+_CODE_BYTES, _PC = FRAME.code_bytes // 8, FRAME.pc // 8
 _read_gas: Final = Struct("<q").unpack_from
 _FRAME, _RESUME, _RETURNED_BYTES, _ANSWER = (
     offset // 8 for offset in (BOX.frame, BOX.resume, BOX.returned_bytes, BOX.answer)
@@ -145,7 +147,7 @@ class HostRunner:
         self._arena: Final[Any] = self._host.arena
         self._box: Final = Mailbox(self._arena)
         self._box.memory_bytes_max = memory_bytes_max
-        self._numbers: Final = self._box.as_numbers
+        self._numbers: Final = self._arena.cast("q")
         self._analyses: Final = Analyses(machine.analyse)
         self._flusher: Final = Flusher(self._host)
         self._requests: Final = Requests(self._host, self._flusher, self._analyses)
@@ -193,6 +195,8 @@ class HostRunner:
         try:
             while request != END:
                 if request != READ_WORD:
+                    if request == READ_ACCOUNT and not self._requests.may_read_in_batch(world):
+                        break
                     self._requests.answers[request](world)
                 elif (word := read_word(*read_slot(arena))) is not None:
                     arena[_RESULT], numbers[_ANSWER] = word.to_bytes(WORD), CACHEABLE
@@ -227,11 +231,17 @@ class HostRunner:
     def _prepare(self, world: World, *, is_watched: bool, is_outdated: bool) -> None:
         """Write the block of `world` to the mailbox if it has changed. Empty the host's table of cached words and
         codes if it `is_outdated`, or the block or the journal has changed since it was filled."""
+        world.journal.instruction = self._instruction
         if world.block is not self._block or is_watched or self._is_watched:
             self._describe(world.block, is_watched=is_watched)
         if is_outdated or world.journal.version is not self._flusher.version:
             self._host.forget(True)
             self._analyses.release()
+
+    def _instruction(self) -> int:
+        """Return a number for the running instruction, from its position and the size of its code."""
+        frame = self._numbers[_FRAME] >> 3
+        return self._numbers[frame + _CODE_BYTES] << 32 | self._numbers[frame + _PC]  # type: ignore[no-any-return]
 
     def _describe(self, block: BlockContext, *, is_watched: bool) -> None:
         """Write `block`'s fields to the mailbox, and mark the table as outdated."""

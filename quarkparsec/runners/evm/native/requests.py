@@ -43,6 +43,10 @@ _ANSWER: Final = BOX.answer // 8
 _read_gas, _write_gas = Struct("<q").unpack_from, Struct("<q").pack_into
 _number: Final = int.from_bytes
 
+SIGNATURE_CHECKS: Final = frozenset([number.to_bytes(20) for number in (0x1, 0x100)])
+"""ECRECOVER and P256VERIFY. One takes longer than all the rest of a usual call."""
+_SIGNATURE_BYTES_MAX: Final = 160
+
 
 class Requests:
     """Answers one host's requests from the journal, and writes each answer to its mailbox."""
@@ -74,6 +78,17 @@ class Requests:
 
     def running_frame(self) -> Registers:
         return Registers(self._arena[self._box.frame :])
+
+    def may_read_in_batch(self, world: World) -> bool:
+        """Return whether a batch can answer the pending READ_ACCOUNT. It asks for a block hash, or about a contract,
+        which neither sends nor gets any of the batch's payments. Raises KeysNeeded."""
+        if self._host.status == op.BLOCKHASH:
+            return True
+        is_own = self._host.status == op.SELFBALANCE
+        code = world.journal.code(
+            _read_call(self._arena)[2] if is_own else _read_slot(self._arena)[0]
+        )
+        return bool(code) and code[0] != RESERVED_BYTE
 
     # --- reading
 
@@ -160,8 +175,12 @@ class Requests:
         precompile, data = world.rules.precompiles[to], call_data(arena, start, size)
         world.check_time()
         gas = _read_gas(arena, base)[0] - precompile.gas(data)
+        known = world.journal.signature_checks if to in SIGNATURE_CHECKS and gas >= 0 else None
         try:
-            output = precompile.run(data) if gas >= 0 else None
+            if known is None or size > _SIGNATURE_BYTES_MAX:
+                output = precompile.run(data) if gas >= 0 else None
+            elif (output := known.get(name := to + data[:])) is None:
+                output = known[name] = precompile.run(data)
         except InvalidInput:
             output = None
         self._numbers[_ANSWER] = output is not None

@@ -32,22 +32,18 @@ from quarkparsec.runners.evm.native.interpreter import (
     write_frame,
     write_transaction,
 )
-from quarkparsec.runners.evm.native.layout import BOX, FRAME, WORD, Mailbox
+from quarkparsec.runners.evm.native.layout import BOX, WORD, Mailbox
 from quarkparsec.runners.evm.native.requests import write_code
 from quarkparsec.runners.evm.world import World
 from quarkparsec.runners.outcome import BatchResult
+from quarkparsec.state.missing import GUESSES_MAX
 from quarkparsec.types import Recipient, Slot
-
-GUESSES_MAX: Final = 2**14
-"""Instructions whose last words are remembered: 2 MB. A large contract reads storage in a few hundred places."""
 
 _BLOCK: Final = slice(BOX.has_clz, Mailbox.SIZE)
 _RESULT, _TIMESTAMP, _BASE_FEE = (
     slice(start, start + WORD) for start in (BOX.result, BOX.timestamp, BOX.base_fee)
 )
-_FRAME, _ANSWER, _CODE, _PC = (
-    offset // 8 for offset in (BOX.frame, BOX.answer, FRAME.code, FRAME.pc)
-)
+_FRAME, _ANSWER = BOX.frame // 8, BOX.answer // 8
 
 
 class TrialResult(Struct, frozen=True, gc=False, array_like=True):
@@ -83,11 +79,10 @@ class TrialRunner(HostRunner):
 
     def __init__(self, machine: MachineCode, secret: bytes, memory_bytes_max: int) -> None:
         super().__init__(machine, secret, memory_bytes_max)
-        self._all_numbers: Final = self._arena.cast("q")
         self._results: Final = self._host.results.data
         self._described, self._needs_tidying = b"", False
         self._guesses: Final[dict[int, int]] = {}
-        """By the memory address of an instruction, the last true word that it has read."""
+        """By instruction, the last true word that it has read."""
 
     def describe(self, block: BlockContext) -> bytes:
         """Return `block` in the form that `begin` takes. That is worth keeping for all calls in the block."""
@@ -122,7 +117,7 @@ class TrialRunner(HostRunner):
             *(arena, base, gas, address, marks, len(code), False, 0, at.FRAMES, len(data), 0),
             *(False, call.to, call.sender, call.value.to_bytes(WORD)),
         )
-        self._all_numbers[_FRAME] = base
+        self._numbers[_FRAME] = base
         if (request := host.begin_trial()) != END:
             try:
                 self._answer_all(request)
@@ -132,7 +127,7 @@ class TrialRunner(HostRunner):
                     host.give_up()
                 if self._needs_tidying:
                     self._tidy()
-        if not (size := self._all_numbers[_ANSWER]):
+        if not (size := self._numbers[_ANSWER]):
             raise NotOrdinary
         return _decode_result(self._results[:size])
 
@@ -146,13 +141,12 @@ class TrialRunner(HostRunner):
 
     def _answer_all(self, request: int) -> None:
         """Answer the host's requests, starting with `request`, until the call has ended."""
-        arena, numbers, state = self._arena, self._all_numbers, self._state
+        arena, numbers, state = self._arena, self._numbers, self._state
         resume, guesses = self._host.resume_trial, self._guesses
         while request != END:
             if request == READ_WORD:
                 word, is_true = state.word(*read_slot(arena))
-                frame = numbers[_FRAME] >> 3
-                instruction = numbers[frame + _CODE] + numbers[frame + _PC]
+                instruction = self._instruction()
                 if word is None:
                     word = guesses.get(instruction, 0)
                 elif is_true:

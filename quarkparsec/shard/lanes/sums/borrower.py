@@ -23,6 +23,7 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.participant import FETCHED_CODE_BYTES_MAX
 from quarkparsec.state.account import Account, Spread, is_portable
 from quarkparsec.state.entry import Entry
+from quarkparsec.state.spreading import part_of
 from quarkparsec.state.word_table import SLOT_KEY_BYTES, WordTable
 from quarkparsec.types import RECIPIENT_BYTES, Nonce, Recipient, ShardId, Wei
 from quarkparsec.wire.borrowing import EntryCopy
@@ -56,18 +57,26 @@ class Borrower:
         table, promised, has_changed = self._table, self._promised, False
         amounts = defaultdict[ShardId, dict[bytes, bytes]](dict)
         withdrawn, new_owners = defaultdict[ShardId, list[bytes]](list), set()
-        before, whole = promised.items(), dict[bytes, ShardId]()
+        whole = dict[bytes, ShardId]()
         # The order of a set differs between processes, and a seed must give the simulator the same messages.
         for key in sorted(promised.keys() - sums.keys()):
             has_changed |= promised.pop(key) != 0
             withdrawn[self._owners.pop(key)].append(key)
             if key not in table.barred:
                 table.guessed.add(key)
-        for key, amount in sorted([item for item in sums.items() if item not in before]):
-            owner = self._owners.get(key) if key in promised else whole.get(key[:RECIPIENT_BYTES])
-            owner, has_changed = self._find(key, whole) if owner is None else owner, True
+        mask = self._lane_router.shard_count - 1
+        for key in sorted([key for key, amount in sums.items() if promised.get(key) != amount]):
+            has_changed, contract = True, Recipient(key[:RECIPIENT_BYTES])
+            if key in promised:
+                owner = self._owners[key]
+            elif (
+                contract in self._spread and len(key) == SLOT_KEY_BYTES
+            ):  # as `_find`, but quicker
+                owner = ShardId(part_of(contract, key[RECIPIENT_BYTES:])[-1] & mask)
+            else:
+                owner = whole[contract] if contract in whole else self._find(key, whole)
             if owner in owners:
-                promised[key], self._owners[key] = amount, owner
+                promised[key], self._owners[key] = (amount := sums[key]), owner
                 amounts[owner][key] = scalar_bytes(amount) if amount else b""
             elif owner in self._lane_router.present:
                 new_owners.add(owner)

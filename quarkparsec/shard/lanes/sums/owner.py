@@ -58,8 +58,8 @@ class Owner:
         self._first: Final[dict[bytes, int]] = {}
         """By key, the word after lane 1, before any leg."""
         self._rows: Final[dict[bytes, Entry]] = {}
-        self._contracts: Final[dict[bytes, Entry]] = {}
-        """The contracts that are known to have their slots here."""
+        self._stores: Final[dict[bytes, Entry]] = {}
+        """The contracts, storage partitions and row accounts that are known to have their slots here."""
         self._holders: Final[set[Recipient]] = set()
         """The storage partitions and row accounts that don't exist yet, and whose slots a leg uses."""
         self._lent: Final[dict[Entry, bytes]] = {}
@@ -169,17 +169,27 @@ class Owner:
         Return the initial word of each key whose sum must be recomputed.
         """
         promised, first, concerned = self._promised[leg], self._first, {}
-        spread, word_of = {*promise.spread}, self._shard.word
+        spread, word_of, rows, stores = (
+            {*promise.spread},
+            self._shard.word,
+            self._rows,
+            self._stores,
+        )
         for key in promise.withdrawn:
             self._sent_words[leg].pop(key, None)
             if promised.pop(key, 0):
                 concerned[key] = first[key]
         for key, amount in promise.amounts.items():
-            row = None if key in first else self._contracts.get(key[:RECIPIENT_BYTES])
-            if row and len(key) == SLOT_KEY_BYTES and row.recipient not in spread:  # most keys
-                self._rows[key], first[key] = row, word_of(row, Slot(key[RECIPIENT_BYTES:]))
-            elif not (key in promised or self._load(key, spread, answer)):
-                continue
+            if key not in promised:
+                contract, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
+                row = None
+                if len(key) == SLOT_KEY_BYTES:
+                    row = stores.get(part_of(contract, slot) if contract in spread else contract)
+                if row is not None and rows.setdefault(key, row) is row:  # most keys
+                    if key not in first:
+                        first[key] = word_of(row, slot)
+                elif not self._load(key, spread, answer):
+                    continue
             promised[key], concerned[key] = int.from_bytes(amount) if amount else 0, first[key]
         return concerned
 
@@ -210,9 +220,8 @@ class Owner:
             self._first.setdefault(key, row.nonce * NONCE + row.balance)
         elif key not in self._first:
             self._first[key] = 0 if slot == EXISTS else shard.word(row, slot)
-            if row.has_code:
-                self._contracts[holder] = row
-            elif not row.exists:
+            self._stores[holder] = row
+            if not row.exists:
                 self._holders.add(holder)
         return True
 

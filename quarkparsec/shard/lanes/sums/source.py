@@ -31,6 +31,7 @@ from quarkparsec.shard.lanes.predictor import function_of, layout_of
 from quarkparsec.shard.lanes.sums.leg import Call
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
+from quarkparsec.state.account import Spread
 from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardId, ShardKey
 from quarkparsec.wire.borrowing import Need
@@ -41,7 +42,7 @@ PLANNED_SHARE: Final = 0.96
 """The share of a block's gas that is planned for a leg. A call that doesn't fit after all invalidates the leg's
 promised sums."""
 
-GROUPS_PER_SHARD: Final = 64
+GROUPS_PER_SHARD: Final = 256
 """Conflict keys are hashed into so many groups, so that the master's work doesn't grow with the calls."""
 
 
@@ -250,7 +251,8 @@ class Source:
         by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
         counts, fallbacks = Counter[bytes](), self._caches.fallbacks
         table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
-        unstudied_gas = self._caches.unstudied_gas
+        unstudied_gas, known = self._caches.unstudied_gas, self._caches.conflict_keys
+        self._caches.conflict_keys = {}
         layouts = Counter([layout_of(call.transaction) for call in self.offered])
         for candidate in self.offered:
             transaction, conflict_keys = candidate.transaction, list[bytes]()
@@ -270,7 +272,10 @@ class Source:
             elif is_rare or (fallbacks and function_of(transaction) in fallbacks):
                 conflict_keys = [transaction.to or b""]
             elif pattern and is_own and pattern.conflict_names:
-                conflict_keys = pattern.conflict_keys(transaction, table)
+                before, conflict_keys = known.get(transaction.hash, (None, conflict_keys))
+                if before is not pattern:
+                    conflict_keys = pattern.conflict_keys(transaction, table)
+                self._caches.conflict_keys[transaction.hash] = pattern, conflict_keys
             for conflict_key in conflict_keys:
                 counts[conflict_key] += 1
             earlier.append((call, conflict_keys))
@@ -286,7 +291,11 @@ class Source:
             contract = conflict_key[:RECIPIENT_BYTES]
             number = crc32(conflict_key) % GROUPS_PER_SHARD
             group = groups[conflict_key] = contract[-1] % count + count * number
-            homes[group] = ShardId(keys.get(contract, table.place(contract)[1]) % count)
+            entry, home = table.look_up(Recipient(contract)), keys.get(contract)
+            # A spread contract has no home. Its groups stay in one shard, which then knows their words.
+            if entry is not None and entry.spread is Spread.STORAGE:
+                home = ShardKey(number)
+            homes[group] = ShardId((table.place(contract)[1] if home is None else home) % count)
         for calls in by_sender.values() if counts else ():
             _join_groups(calls, groups, counts)
         return {

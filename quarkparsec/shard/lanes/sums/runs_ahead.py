@@ -1,0 +1,64 @@
+"""Runs a leg's calls in batches, ahead of the pass that goes through them one by one.
+
+A run that was made ahead only counts if the words that it has seen are there when the pass reaches its call. So a
+batch can cost time, but never changes a result. Batches grow while their runs are used, and shrink otherwise.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from itertools import islice
+from typing import Final
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.patterns.word_runner import WordRun, WordRunner
+from quarkparsec.shard.lanes.block_time import BlockTime
+from quarkparsec.types import Hash32
+
+
+class RunsAhead:
+    """The runs of one leg's last batch that the pass hasn't reached yet."""
+
+    def __init__(self, runner: WordRunner, time: BlockTime) -> None:
+        self._runner: Final = runner
+        self._time: Final = time
+        self._runs: dict[Hash32, WordRun] = {}
+        self._ms_per_gas = 0.0
+        """The time of the last batch, for each unit of gas that its calls have used."""
+        self._used = 0
+        """How many runs of the last batch were used."""
+        self.wasted = 0
+        """How many runs of all batches weren't used."""
+
+    def clear(self) -> None:
+        """Drop the remaining runs. Call this between two passes: codes and barred keys change then."""
+        self.wasted += len(self._runs)
+        self._runs, self._used = {}, 0
+
+    def run(
+        self, call: Transaction, next_calls: Callable[[], Iterator[Transaction]]
+    ) -> tuple[WordRun, float]:
+        """Return a run of `call` on the table's words, to which its amounts are added, and the time that it took.
+
+        The caller must have checked the sender's nonce and balance, and begun to time the call. `next_calls` yields
+        `call` and those that may run after it.
+        """
+        runner, run = self._runner, self._runs.get(call.hash)
+        if run is None or not run.seen.items() <= runner.table.words.items():
+            size = 2 * (self._used - len(self._runs))
+            self.clear()
+            if size > 1:
+                self._run_batch([*islice(next_calls(), size)])
+            run = self._runs.get(call.hash)
+        self._used += 1
+        if run is None or run.done is None:
+            return runner.run(call), self._time.run_ms
+        del self._runs[call.hash]
+        runner.journal.add(run.added)
+        return run, run.done.gas_used * self._ms_per_gas
+
+    def _run_batch(self, calls: list[Transaction]) -> None:
+        runs = self._runner.run_ahead(calls)
+        self._runs = {call.hash: run for call, run in zip(calls, runs, strict=False)}
+        gas = sum([run.done.gas_used for run in runs if run.done])
+        self._ms_per_gas = self._time.run_ms / max(1, gas)
