@@ -22,6 +22,7 @@ from cluster.runtime.driver import is_fault
 from cluster.runtime.engine import start_engine
 from cluster.runtime.logs import REPORT_BUG
 from quarkparsec.broker.broker import TicketEnding
+from quarkparsec.broker.causes import Rerun, TicketCause
 from quarkparsec.shard.events import BlockCommitted, RoundFailed, RunsUndone
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.types import Lane, ShardId
@@ -54,7 +55,9 @@ class SlaveMeter:
         self._folder: Final = folder
         self._lanes: Final = dict.fromkeys((Lane.IN_SHARD, Lane.TICKETS, Lane.TRANSFERS), 0)
         self._endings: Final = Counter[TicketEnding]()
-        self._retries = 0
+        self._retries = self._unpaid_ms = 0
+        self._reruns: Final = Counter[Rerun]()
+        self._causes: Final = Counter[TicketCause]()
         self._faults = 0
         self._shards: Final = defaultdict[ShardId, _ShardCounts](_ShardCounts)
 
@@ -71,6 +74,9 @@ class SlaveMeter:
         self._lanes[Lane.TRANSFERS] += block.legs.transfer_count
         self._endings.update(tickets.endings)
         self._retries += tickets.retries
+        self._reruns.update(tickets.reruns)
+        self._causes.update(tickets.causes)
+        self._unpaid_ms += tickets.unpaid_ms
 
     def count_faults(self, shard_id: ShardId, event: RunsUndone | RoundFailed) -> None:
         """Count and log errors that a shard has survived."""
@@ -117,6 +123,11 @@ class SlaveMeter:
         for ending in TicketEnding:
             yield Metric.TICKETS_TOTAL.at(self._endings[ending], name, ending.name.lower())
         yield Metric.TICKET_RETRIES_TOTAL.at(self._retries, name)
+        for rerun in Rerun:
+            yield Metric.RERUNS_TOTAL.at(self._reruns[rerun], name, rerun.name.lower())
+        for cause in TicketCause:
+            yield Metric.TICKET_CAUSES_TOTAL.at(self._causes[cause], name, cause.name.lower())
+        yield Metric.UNPAID_SECONDS_TOTAL.at(self._unpaid_ms / 1000, name)
         yield Metric.EXECUTION_FAULTS_TOTAL.at(self._faults, name)
         for shard_id in sorted({*self._shards, *sizes_bytes}):
             shard = self._shards[shard_id]

@@ -12,13 +12,14 @@ durable, everything is committed. So PArSEC's table of recovery has only two row
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, auto
 from typing import Any, Final
 
 from quarkparsec.broker.agent import Agent, AgentStage
+from quarkparsec.broker.causes import Rerun, TicketCause
 from quarkparsec.broker.round_trips import RoundTrips
 from quarkparsec.broker.ticket_machine import numbers
 from quarkparsec.limits import RESEND_MS
@@ -50,6 +51,12 @@ class TicketCounts:
     """How the transactions of this shard's senders have ended."""
     retries: int = 0
     """Runs that were left to another batch, and wounds."""
+    reruns: Counter[Rerun] = field(default_factory=Counter)
+    """The runs in this shard that didn't get into the block, also those of lane 1."""
+    causes: Counter[TicketCause] = field(default_factory=Counter)
+    """Why the transactions of this shard's senders have taken tickets."""
+    unpaid_ms: int = 0
+    """What those have cost without paying (`shard.txpool.debts`)."""
 
 
 class Broker:

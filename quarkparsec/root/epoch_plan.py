@@ -88,6 +88,9 @@ class EpochPlan(NamedTuple):
     spreading: Spreading | None = None
     """This epoch's step of the migration that spreads an existing contract's storage over all shards."""
 
+    takes_debtors: bool = True
+    """Whether the shards take the calls of senders and contracts that have cost unpaid time."""
+
     @property
     def is_true(self) -> bool:
         """Whether the epoch makes a block in execution order (data format 6 and later)."""

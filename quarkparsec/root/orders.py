@@ -55,6 +55,7 @@ def open_order(head: RootBlock, plan: EpochPlan, shard_id: ShardId) -> wire.Open
         plan.turn_gas,
         summed_calls_min=plan.summed_calls_min,
         spreading=step.encode() if step else b"",
+        takes_debtors=plan.takes_debtors,
     )
 
 

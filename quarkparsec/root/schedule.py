@@ -28,8 +28,11 @@ All shards wait for the slowest one, and only heavy transactions and *turns* are
 is a lock escalation: one ticket locks all shards. An
 epoch that had a turn, or was long because of heavy transactions, is followed by *light* ones for as long as it took.
 All other transactions thus have half of the time for themselves, whatever arrives. An epoch that is only long because
-the hosts are slow changes nothing. Shards get turns in the order in which they have asked, and less often
-while blocks are busy.
+the hosts are slow changes nothing. Shards get turns in the order in which they have asked.
+
+Nobody pays for a turn, or for runs that are undone. Shards report that *unpaid time*, and know which senders and
+contracts have caused it (`shard/txpool/debts.py`). While blocks are busy, such *debtors* and all turns pause for a
+multiple of it. The debtors of all shards share the same epochs, so more shards give them no more time.
 
 For a minute after a long epoch with slow work, the pace is *cautious*. The shards of one slave share one interpreter,
 so their times would add up: only one of them takes heavy transactions in each epoch. An epoch with a turn takes none.
@@ -79,9 +82,9 @@ the next escalation. Gas is the measure, because on a slow host all escalations 
 TURN_PAUSES_MAX: Final = 8
 """The most such pauses after a lock escalation. So escalations still get a tenth of the time."""
 
-BUSY_TURN_PAUSES: Final = 6
-"""While blocks are busy, the next lock escalation waits this many times as long as the last one's epoch took. So a
-sender whose calls all need escalation costs the others at most a seventh of their time."""
+UNPAID_PAUSES: Final = 6
+"""While other transactions keep the blocks busy, debtors and lock escalations pause for this many times the unpaid
+time of their last epoch. So they cost the others about a seventh of their time."""
 
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long. With a long
@@ -135,6 +138,8 @@ class SlowWork(NamedTuple):
     """The shard whose transactions get the epoch's lock escalation ("turn"), in which one ticket locks all shards."""
     turn_gas: int = 0
     """The gas that this shard has requested for the escalation."""
+    takes_debtors: bool = False
+    """Whether the shards take the calls of senders and contracts that have cost unpaid time."""
 
 
 class Pace:
@@ -165,10 +170,14 @@ class Pace:
         """The gas that the last lock escalation requested."""
         self._turn_due_ms = 0
         """Until when, in cautious mode, other pending transactions take precedence over the next lock escalation."""
-        self._busy_turn_due_ms = 0
-        """Until when the next lock escalation is postponed, if blocks are busy."""
+        self._unpaid_due_ms = 0
+        """Until when debtors and lock escalations pause, if blocks are busy."""
+        self._usual_ms = 0
+        """The duration of the last epoch without unpaid time."""
+        self._takes_debtors = True
+        """Whether the last attempt was planned with debtors."""
         self._is_busy = False
-        """Whether the last block was busy, and had no lock escalation."""
+        """Whether the last block was busy without the debtors' calls, and had no lock escalation."""
         self._wanting: Final[dict[ShardId, int]] = {}
         """The shards that have requested a lock escalation, oldest request first, with the gas of their latest
         request."""
@@ -186,25 +195,26 @@ class Pace:
         Right after a slow epoch, none may. In the cautious minute after a long one, only one shard of each slave runs
         heavy transactions, and none does in an epoch with an escalation.
         """
+        is_early = self._is_busy and now_ms < self._unpaid_due_ms
+        takes_debtors = self._takes_debtors = not is_early and now_ms >= self._light_until_ms
         if now_ms < self._light_until_ms:
             return SlowWork()
         is_cautious = now_ms < self._cautious_until_ms
         yields = self._had_turn or (bool(self._behind) and now_ms < self._turn_due_ms)
-        is_early = self._is_busy and now_ms < self._busy_turn_due_ms
         turn = None if is_early or (is_cautious and yields) else self._next_turn(present)
         self._had_turn = turn is not None
         if turn is not None:
             takes_heavy = frozenset(() if is_cautious else present)
             self._turn_gas = self._wanting.pop(turn)
-            return SlowWork(takes_heavy, turn, self._turn_gas)
+            return SlowWork(takes_heavy, turn, self._turn_gas, takes_debtors)
         if not is_cautious:
-            return SlowWork(frozenset(present))
+            return SlowWork(frozenset(present), takes_debtors=takes_debtors)
         together: dict[str, list[ShardId]] = {}
         for shard_id in present:
             together.setdefault(topology.holder(shard_id), []).append(shard_id)
         chosen = [min(slave_shards, key=self._place_in_line) for slave_shards in together.values()]
         self._chosen_ms.update(dict.fromkeys(chosen, now_ms))
-        return SlowWork(frozenset(chosen))
+        return SlowWork(frozenset(chosen), takes_debtors=takes_debtors)
 
     def _place_in_line(self, shard_id: ShardId) -> tuple[bool, int]:
         """Return the sort key for choosing the shard of a slave that runs heavy transactions: shards with deferred
@@ -271,13 +281,27 @@ class Pace:
         is_long = took_ms >= self._long_ms and (was_heavy or had_turn)
         if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
-        self._is_busy = busy_ms > 0 and not had_turn
+        others = transactions - sum(report.debtor_count for report in reports)
+        self._is_busy = others > CALM_TRANSACTIONS_MAX and not had_turn
+        self._pause_debtors(
+            now_ms, took_ms if had_turn else sum(each.unpaid_ms for each in reports)
+        )
         if had_turn:
-            self._busy_turn_due_ms = now_ms + took_ms * BUSY_TURN_PAUSES
             pauses = min(TURN_PAUSES_MAX, self._turn_gas // TURN_PAUSE_GAS)
             self._turn_due_ms = self._light_until_ms + took_ms * pauses
         if is_long:
             self._cautious_until_ms = now_ms + CAUTION_MS
+
+    def _pause_debtors(self, now_ms: int, unpaid_ms: int) -> None:
+        """Set the pause of debtors and lock escalations, after an epoch whose shards have reported `unpaid_ms`."""
+        took_ms = now_ms - self.opened_ms
+        if not unpaid_ms:
+            self._usual_ms = took_ms
+        # Only the debtors' own epochs begin a pause. Otherwise new senders could prolong it for ever.
+        elif self._takes_debtors:
+            # Shards measure the runs. How long all others have waited for those shows in the epoch's duration.
+            lost_ms = min(took_ms, max(unpaid_ms, took_ms - self._usual_ms))
+            self._unpaid_due_ms = max(self._unpaid_due_ms, now_ms + UNPAID_PAUSES * lost_ms)
 
     def due_ms(
         self,
@@ -444,7 +468,12 @@ class Schedule:
         topology = self._rearrangement.topology
         slow = self.pace.slow_work(now_ms, self._shards.present, topology)
         plan = plan_epoch(head, epoch_round, taking_part, tickets, clock_ms, slow.takes_heavy)
-        plan = plan._replace(turn=slow.turn, turn_gas=slow.turn_gas, spreading=step)
+        plan = plan._replace(
+            turn=slow.turn,
+            turn_gas=slow.turn_gas,
+            spreading=step,
+            takes_debtors=slow.takes_debtors,
+        )
         has_sums = allows_sums(
             revision_of(rules), any_key=self._genesis.contract_calls == "any_key"
         )

@@ -1,8 +1,8 @@
 """Executes *ordinary* transactions in batches: payments, and calls that use only words, codes and logs.
 
-The results are those of `dispatch.execute`, one after the other. But such a call moves no money, and reads
-only that of contracts. So all transactions of a batch are checked first, then all calls run in one visit to the native interpreter, and then
-all pay. Nothing is journaled in between, and a batch can't be undone.
+The results are those of `dispatch.execute`, one after the other. But such a call moves no money, and reads only
+that of contracts. So all transactions of a batch are checked first, then all calls run in one visit to the native
+interpreter, and then all pay. Nothing is journaled in between, and a batch can't be undone.
 
 A transaction that may need anything else isn't ordinary. It ends the batch, and `dispatch.execute` has the rules for
 it.

@@ -182,6 +182,12 @@ class LaneEnded(Struct, frozen=True, tag=True):
     excerpts: Excerpts | None = None
     """If the given block came without the other shards' legs."""
 
+    unpaid_ms: CountField = 0
+    """What the transactions of its pool have cost without paying in this epoch so far (shard/txpool/debts.py)."""
+
+    debtor_count: CountField = 0
+    """How many calls of its pool's debtors were executed."""
+
 
 class Enlist(Struct, frozen=True, tag=True):
     """The shard has sent messages of `lane` to `shards`, and doesn't know them to take part in the round."""
@@ -320,6 +326,9 @@ class Open(Struct, frozen=True, tag=True):
 
     was_relayed: bool = False
     """With `previewed`: whether the shard needs that round's `ExcerptsRelayed`, too."""
+
+    takes_debtors: bool = True
+    """Whether the epoch takes the calls of senders and contracts that have cost unpaid time."""
 
 
 class OpenLane(Struct, frozen=True, tag=True):

@@ -34,6 +34,7 @@ class Dealt(Struct, frozen=True, array_like=True, gc=False):
     """What the call will probably use."""
     tip_class: int
     group: int
+    is_debtor: bool = False
 
 
 class Deal(Struct, frozen=True, tag=True, array_like=True):
@@ -57,9 +58,12 @@ class Fate(IntEnum):
 
 
 class Outcomes(Struct, frozen=True, tag=True, array_like=True):
-    """For each call of a Deal, its fate and its gas. Unless it was executed, that of its costly runs on guesses."""
+    """For each call of a Deal, its fate and the gas that it has used; unless it was executed, its runs on guesses."""
 
     calls: list[tuple[Fate, int]]
+    costs_us: list[int] = []
+    """For each call, the time that it has cost without paying; negative if its fee covers more. Release 0.11.0 sends
+    none."""
 
 
 class Standing(Struct, frozen=True, array_like=True):

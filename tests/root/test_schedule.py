@@ -218,7 +218,38 @@ def test_an_epoch_with_a_turn_is_followed_by_light_ones_for_as_long() -> None:
     made.lanes_ended([report(has_run_turn=True, wants_turn=True)])
     made.committed(START_MS + 90, 0)
     assert slow_work(made, START_MS + 179) == SlowWork()
-    assert slow_work(made, START_MS + 180) == SlowWork(frozenset(range(4)), 0)
+    assert slow_work(made, START_MS + 180) == SlowWork(frozenset(range(4)), 0, takes_debtors=True)
+
+
+def run_epoch(made, opened_ms, took_ms, transactions=100, **fields):
+    """Returns whether the epoch has taken debtors."""
+    made.opened(opened_ms)
+    takes_debtors = slow_work(made, opened_ms).takes_debtors
+    made.lanes_ended([report(**fields)])
+    made.committed(opened_ms + took_ms, transactions)
+    return takes_debtors
+
+
+@pytest.mark.parametrize(
+    ("took_ms", "unpaid_ms", "lost_ms"), [(100, 30, 30), (180, 30, 80), (120, 900, 120)]
+)
+def test_debtors_pause_for_six_times_what_their_epoch_has_lost(took_ms, unpaid_ms, lost_ms):
+    made = pace()
+    run_epoch(made, 1_000, 100)
+    assert run_epoch(made, 2_000, took_ms, unpaid_ms=unpaid_ms)
+    due_ms = 2_000 + took_ms + 6 * lost_ms
+    assert not run_epoch(made, due_ms - 50, 10, unpaid_ms=10), "which doesn't prolong the pause"
+    assert [slow_work(made, at_ms).takes_debtors for at_ms in (due_ms - 1, due_ms)] == [
+        False,
+        True,
+    ]
+
+
+@pytest.mark.parametrize(("debtor_count", "is_paused"), [(87, True), (88, False)])
+def test_debtors_only_pause_while_other_transactions_keep_the_blocks_busy(debtor_count, is_paused):
+    made = pace()
+    run_epoch(made, 2_000, 100, unpaid_ms=100, debtor_count=debtor_count)
+    assert slow_work(made, 2_200).takes_debtors != is_paused
 
 
 def test_after_a_long_turn_epochs_take_either_a_turn_or_heavy_transactions() -> None:

@@ -190,6 +190,10 @@ class RoundHarness:
         """Return what transactions see of the block with the number `self.epoch`."""
         return self.chain._replace(number=self.epoch, timestamp=self.chain.timestamp + self.epoch)
 
+    def block_time(self) -> BlockTime:
+        """Return the time budgets for a shard's next block. Its clock stands still."""
+        return BlockTime()
+
     def opening(self) -> Opening:
         return Opening(GENESIS_HASH, GENESIS_HASH, self.context(), rules=self.rules)
 
@@ -280,11 +284,11 @@ class RoundHarness:
         caches = self.caches[shard_id] if self.keeps_caches else LaneCaches()
         stale = caches.stale if self.keeps_caches and len(present) == self.count else None
         draft = self.draft_class(context.working_state(state, state.place, stale), context)
-        work, time = Worklist(draft, has_turn=has_turn), BlockTime()
+        caches.begin_block(self.epoch)
+        work, time = Worklist(draft, caches.costs, has_turn=has_turn), self.block_time()
         router = LaneRouter(
             shard_id, self.count, frozenset(present), context.asks_homes, context.permissions
         )
-        caches.begin_block(self.epoch)
         source = Source(work, router, time, caches, sums_from)
         order = CandidateOrder(source.hold_back(pool), None)
         parts = work, router, order, source, Tickets(0, 1, 0), time, caches, state.slots_after

@@ -9,8 +9,10 @@ from quarkparsec.root import schedule
 from quarkparsec.root.load import leg_plan
 from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.study import Study
+from quarkparsec.shard.txpool.debts import Debts
 from tests.serializability.violation import Violation, require
-from tests.simulation.backlog.loads import LOADS, unsettled_calls
+from tests.settings import amount
+from tests.simulation.backlog.loads import COSTLY, LOADS, unsettled_calls
 from tests.simulation.backlog.world import BacklogWorld
 from tests.simulation.sabotage_lanes import Patch
 
@@ -71,8 +73,30 @@ def test_a_sender_whose_calls_never_settle_costs_the_others_less_than_a_fifth():
     assert 0 < world.extra_done < BACKLOG
 
 
+def share_beside(costly, senders):
+    """The share of their rate that the others keep, once the first costly calls have run."""
+    calls = [*costly.calls(senders, max(40, 4 * senders))]
+    world = BacklogWorld("total", BACKLOG, calls, blocks=34, warm_blocks=6)
+    return world.run().per_s / BacklogWorld("total", BACKLOG).run().per_s
+
+
+@pytest.mark.parametrize("senders", [1, 100])
+@pytest.mark.parametrize("number", range(amount("COSTLY_CONTRACTS", len(COSTLY), gate=2)))
+def test_the_callers_of_a_generated_costly_contract_cost_the_others_less_than_a_fifth(
+    number, senders
+):
+    require(
+        share_beside(COSTLY[number % len(COSTLY)], senders) >= 0.8, "they take the others' time"
+    )
+
+
+def test_a_pool_that_keeps_no_debts_is_found(monkeypatch):
+    monkeypatch.setattr(Debts, "add", lambda *_: None)
+    assert share_beside(COSTLY[1], 100) < 0.8
+
+
 def test_a_master_that_gives_turns_without_a_pause_is_found(monkeypatch):
-    monkeypatch.setattr(schedule, "BUSY_TURN_PAUSES", 0)
+    monkeypatch.setattr(schedule, "UNPAID_PAUSES", 0)
     with pytest.raises(Violation, match="one sender takes the others' time"):
         test_a_sender_whose_calls_never_settle_costs_the_others_less_than_a_fifth()
 

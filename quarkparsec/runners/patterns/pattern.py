@@ -70,7 +70,7 @@ class Pattern:
         self.reads_storage = False
         """Whether most runs have used a key that is derived from a stored word, and whose own word wasn't zero."""
         self.is_reliable = True
-        """Whether the pattern has named all keys of nearly all recent calls. If not, calls find their keys by a run."""
+        """Whether the pattern has named all keys of nearly all recent calls. If not, a run finds them."""
         self._adopt(uses)
 
     def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:

@@ -100,7 +100,7 @@ class WordRunner:
             return []
         table.entries.clear()
         self.journal.begin_transaction(self.journal.frame_key)
-        with suppress(Rejected, KeysNeeded):
+        with suppress(Rejected):
             for call in calls:
                 gas -= call.gas_limit
                 is_usual = call.max_fee_per_gas >= block.base_fee and not table.look_up(
@@ -118,11 +118,16 @@ class WordRunner:
         return runs
 
     def _ordinary_code(self, call: Transaction) -> bytes:
-        """Return the code of the target of `call` if a batch can run the call, and otherwise b"". Raises KeysNeeded."""
+        """Return the code of the target of `call` if a batch can run the call, and otherwise b""."""
         to = call.to
         if call.value or call.access_list or call.authorizations or not to or to in self._special:
             return b""
-        code = b"" if self._aborts.excludes(call) else self.journal.code(to)
+        return b"" if self._aborts.excludes(call) else self._evm_code(to)
+
+    def _evm_code(self, recipient: Recipient) -> bytes:
+        """Return the code of `recipient` if the table knows it to be a contract of the EVM, and otherwise b""."""
+        contract = self.table.look_up(recipient)
+        code = contract and self.table.known_code(contract)
         return code if code and code[0] != RESERVED_BYTE else b""
 
     def _run_batch(self, batch: Sequence[tuple[Transaction, GasTerms, bytes]]) -> list[WordRun]:
@@ -139,9 +144,9 @@ class WordRunner:
         ]
         results, version = dispatch.load_batch_runner()(journal, block, calls, self._word, True)
         self._aborts.note(len(results), calls[len(results)][0] if calls[len(results) :] else None)
-        # The interpreter reports neither the accounts that are always warm, nor a contract that reads its own balance.
+        # The interpreter doesn't report accounts that are always warm, or a contract that reads its own balance.
         shared += table.read & self._always_warm
-        shared += [recipient for recipient in table.entries if self._has_evm_code(recipient)]
+        shared += [recipient for recipient in table.entries if self._evm_code(recipient)]
         runs = []
         for (call, terms, _), result in zip(batch, results, strict=False):
             done, read = (
@@ -149,6 +154,7 @@ class WordRunner:
                 result.accessed + shared,
             )
             if call.to and call.to not in table.at_hand:
+                table.word(call.to)  # its owner must confirm the code
                 read.append(call.to)
             seen, added = {key: words[key] for key in read if key in words}, {}
             for key, word in result.changed.items():
@@ -160,11 +166,6 @@ class WordRunner:
         # The coinbase is always warm, so the next run could use its cached code without recording a read.
         journal.version = object() if block.coinbase in table.read else version
         return runs
-
-    def _has_evm_code(self, recipient: Recipient) -> bool:
-        contract = self.table.contracts.get(recipient)
-        code = contract and self.table.known_code(contract)
-        return bool(code and code[0] != RESERVED_BYTE)
 
     def _word(self, recipient: Recipient, slot: Slot) -> int:
         word = self.table.words.get(key := recipient + slot)

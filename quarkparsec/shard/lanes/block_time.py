@@ -28,8 +28,8 @@ LATER_LANE_TIME_MS: Final = 100
 for its own, so under a flood of calls between shards, this keeps its wait below half a second."""
 
 UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
-"""The time that runs without a fee may take: undone heavy runs in lane 1, and undone runs of calls that keep missing
-in lane 2."""
+"""The time that runs without a fee may take: undone heavy runs in lane 1, and in lane 2 the undone runs of debtors,
+and of calls that keep missing. Sums and tickets each have this much."""
 
 PLANNED_TIME_SHARE: Final = 0.8
 """The share of its time budget that a leg of sums is filled to. A call that gets no time invalidates the sums that
@@ -60,6 +60,8 @@ class BlockTime:
         self._left_ms: Final = [float(self._first_ms)] * len(Kind)
         self._begun: Final[set[Kind]] = set()
         self._unpaid_ms = 0.0
+        self._heavy_before_sums_ms = float(self._first_ms)
+        """The time that lane 1 has left to heavy transactions."""
 
     @property
     def heavy_ms(self) -> int:
@@ -104,6 +106,7 @@ class BlockTime:
     def renew_for_sums(self) -> None:
         """Reset the budgets to lane 1's time, for a leg of sums: its calls have skipped lane 1."""
         self.renew(self._first_ms / self._later_ms)
+        self._heavy_before_sums_ms = self._left_ms[Kind.HEAVY]
 
     def is_far_over(self, kind: Kind) -> bool:
         """Return whether transactions of `kind` have taken twice their time budget. Until then, a leg of sums may
@@ -111,13 +114,26 @@ class BlockTime:
         """
         return self._left_ms[kind] < -self._first_ms
 
-    def affordable(self, gas: int) -> int | None:
-        """Estimate how much gas the next leg of sums can run in its time budget, given that this leg has run `gas`.
+    def affordable(self, light_gas: int, heavy_gas: int) -> int | None:
+        """Estimate how much gas the next leg of sums can run in its time budget, given the gas of the light and the
+        heavy calls that this leg has run.
 
-        Return None if this leg was so quick that time is no limit.
+        Only the time that the leg's own calls have paid for counts, and slow heavy calls leave the light ones their
+        gas. Return None if this leg was so quick that time is no limit.
         """
-        share = 1 - min(self._left_ms[Kind.LIGHT], self._left_ms[Kind.HEAVY]) / self._first_ms
-        return int(gas * PLANNED_TIME_SHARE / share) if 2 * share > PLANNED_TIME_SHARE else None
+        if light_gas:
+            gas, other_gas, used_ms = (
+                light_gas,
+                heavy_gas,
+                self._first_ms - self._left_ms[Kind.LIGHT],
+            )
+        else:
+            gas, other_gas = heavy_gas, 0
+            used_ms = self._heavy_before_sums_ms - self._left_ms[Kind.HEAVY]
+        share = (used_ms - self._unpaid_ms) / self._first_ms
+        if 2 * share <= PLANNED_TIME_SHARE:
+            return None
+        return int(gas * PLANNED_TIME_SHARE / share) + other_gas
 
     @contextmanager
     def job(self, watch: Stopwatch) -> Iterator[None]:

@@ -19,7 +19,14 @@ from quarkparsec.runners.patterns.pattern import Pattern, Sample
 from quarkparsec.runners.patterns.study import Study
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.word_table import WordTable
-from quarkparsec.types import RECIPIENT_BYTES, SELECTOR_BYTES, WORD_MAX, LockType, Recipient
+from quarkparsec.types import (
+    RECIPIENT_BYTES,
+    SELECTOR_BYTES,
+    WORD_MAX,
+    Hash32,
+    LockType,
+    Recipient,
+)
 from quarkparsec.wire.borrowing import Need, code_key_of
 
 NAMES_MAX: Final = 4_096
@@ -35,6 +42,9 @@ STUDIES_MAX: Final = 4
 STUDY_RUNS: Final = 16
 """A study costs about as much as this many runs, and so does a miss under a ticket."""
 
+Prediction = tuple[Pattern | None, bool, Sequence[bytes]]
+"""What `Predictor.match` returns for a call, and the call's conflict keys."""
+
 
 class Predictor:
     """Caches the access patterns of calls, and learns new patterns from calls that were mispredicted."""
@@ -45,6 +55,8 @@ class Predictor:
         """By layout, the patterns learned for it, newest first."""
         self._misses: Final = Cache[bytes, int](NAMES_MAX)
         self._studies = 0
+        self._predictions: dict[Hash32, Prediction] = {}
+        """The results of the last `predict_all`, until a pattern is learned or dropped."""
 
     def share_memory(self, sharers: int) -> None:
         """Limit the caches, because `sharers` shards share the process's memory."""
@@ -68,6 +80,20 @@ class Predictor:
             return variants[0] if variants else None, False
         special = (pattern.named and self._patterns.get(_name(call, pattern))) or pattern
         return special if special.conflict_names or not pattern.conflict_names else pattern, True
+
+    def predict_all(self, calls: Sequence[Transaction], table: WordTable) -> list[Prediction]:
+        """Return the pattern and the conflict keys of each of `calls`. Under a backlog, most were predicted in the
+        last epoch, too."""
+        known = self._predictions.get
+        found = [known(call.hash) or self._predict(call, table) for call in calls]
+        self._predictions = dict(zip([call.hash for call in calls], found, strict=True))
+        return found
+
+    def _predict(self, call: Transaction, table: WordTable) -> Prediction:
+        pattern, is_own = self.match(call)
+        if pattern and is_own and pattern.conflict_names:
+            return pattern, is_own, pattern.conflict_keys(call, table)
+        return pattern, is_own, ()
 
     def name_of(self, call: Transaction) -> bytes:
         """Return the cache key that all calls with the same pattern as `call` share."""
@@ -96,7 +122,7 @@ class Predictor:
         changing each other's results, so a pattern with conflict keys is preferred.
         """
         call, function = samples[0][0], function_of(samples[0][0])
-        variants = self._variants.get(layout_of(call)) or []
+        variants, self._predictions = self._variants.get(layout_of(call)) or [], {}
         errors = {
             known: known.errors(samples)
             for known in filter(None, [self.match(call)[0], *variants])
@@ -138,6 +164,7 @@ class Predictor:
         """Drop the pattern of `call`, because the call used nothing that was borrowed for it. The next such call may
         then try lane 1.
         """
+        self._predictions = {}
         for name in self.name_of(call), function_of(call):
             self._patterns.pop(name)
             self._misses.pop(name)

@@ -3,8 +3,8 @@
 Such a transaction is *ranked*. Nothing tells it from an honest one before it has run, so a heavy call that keeps
 missing gets all heavy calls of its pool ranked. Three orders alternate in filling the line:
 
-- *by contract*: one call of each contract, first that of the contract which was served longest ago. So a flood of
-  calls to a few contracts gets only a few places, however large it is;
+- *by contract*: one call of each contract, first that of the contract with the least debt (`debts`). So a flood
+  of calls to a few contracts gets only a few places, however large it is;
 - *oldest first*: no call waits for ever, and a flood that comes after a call doesn't hold it up;
 - *newest first*: nor does a flood that has come before it, whichever contracts it calls.
 
@@ -17,36 +17,31 @@ Ranked transactions get every second place in lane 2 (`lanes.tickets.submitter`)
 
 from __future__ import annotations
 
-from collections import Counter, OrderedDict
+from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from itertools import chain, count
 from typing import Final
 
 from quarkparsec.shard.candidate import Candidate, Finding, Kind, kind_of
+from quarkparsec.shard.txpool.debts import Debts
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Hash32, Recipient
-
-CONTRACTS_MAX: Final = 4_096
-"""The most contracts for which a line remembers when they were last served. A forgotten contract counts as new."""
 
 
 class Line:
     """The order of ranked transactions that wait for the same thing: a batch, or an escalation."""
 
     def __init__(self) -> None:
-        self._clock: Final = count(1)
-        self._served: Final = OrderedDict[Recipient | None, int]()
-        """When a call of each contract was last served, by that clock, and in that order."""
         self._lead = 0
         """The index of the order that fills the first place."""
         self._first: Hash32 | None = None
 
-    def arrange(self, waiting: Iterable[Pooled]) -> list[Hash32]:
+    def arrange(self, waiting: Iterable[Pooled], debts: Debts) -> list[Hash32]:
         """Return the hashes of `waiting` in the order in which the next block should try them.
 
         That interleaves three orders: round-robin by contract, newest first, and oldest first.
         """
-        orders = self._orders(sorted(waiting, key=lambda item: item.arrival))
+        orders = self._orders(sorted(waiting, key=lambda item: item.arrival), debts)
         rows = zip(*orders[self._lead :], *orders[: self._lead], strict=True)
         line = list(dict.fromkeys([item.hash for item in chain.from_iterable(rows)]))
         self._first = line[0] if line else None
@@ -54,23 +49,19 @@ class Line:
 
     def note_served(self, item: Pooled) -> None:
         """Record that `item` has had a run or has left this line. If it was first, the next order takes the lead."""
-        self._served[item.transaction.to] = next(self._clock)
-        self._served.move_to_end(item.transaction.to)
-        if len(self._served) > CONTRACTS_MAX:
-            self._served.popitem(last=False)
         if item.hash == self._first:
             self._lead, self._first = (self._lead + 1) % 3, None
 
-    def _orders(self, oldest_first: Sequence[Pooled]) -> list[Sequence[Pooled]]:
+    def _orders(self, oldest_first: Sequence[Pooled], debts: Debts) -> list[Sequence[Pooled]]:
         seen = Counter[Recipient | None]()
 
-        def share(item: Pooled) -> tuple[int, int, int]:
-            """Return the sort key for round-robin by contract. Among new contracts, the lowest gas limit comes
+        def share(item: Pooled) -> tuple[int, tuple[float, float], int]:
+            """Return the sort key for round-robin by contract. Among equal debts, the lowest gas limit comes
             first.
             """
             to = item.transaction.to
             seen[to] += 1
-            return seen[to], self._served.get(to, 0), item.transaction.gas_limit
+            return seen[to], debts.of(item.transaction), item.transaction.gas_limit
 
         return [sorted(oldest_first, key=share), oldest_first[::-1], oldest_first]
 
@@ -82,7 +73,9 @@ class Ranking:
         self._lines: Final = {False: Line(), True: Line()}
         """By whether their transactions want an escalation."""
 
-    def ranks(self, ranked: Collection[Pooled], stuck: Set[Hash32]) -> dict[Hash32, int]:
+    def ranks(
+        self, ranked: Collection[Pooled], stuck: Set[Hash32], debts: Debts
+    ) -> dict[Hash32, int]:
         """Return the priority of each of `ranked` in its line, by hash; 0 is first.
 
         The `stuck` transactions, which wait for an unreachable shard, come last. Otherwise they would keep the first
@@ -92,7 +85,7 @@ class Ranking:
         free = [item for item in ranked if item.hash not in stuck]
         for wants_turn, line in self._lines.items():
             waiting = [item for item in free if item.candidate.wants_turn == wants_turn]
-            ranks.update(zip(line.arrange(waiting), count()))
+            ranks.update(zip(line.arrange(waiting, debts), count()))
         return ranks
 
     def note_served(self, item: Pooled) -> None:

@@ -19,6 +19,7 @@ from msgspec.structs import replace
 
 from quarkparsec.shard.candidate import Kind, kind_by_gas
 from quarkparsec.shard.txpool.account_queue import AccountQueue
+from quarkparsec.shard.txpool.debts import Debts
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.types import Recipient
 
@@ -85,14 +86,19 @@ class TipOrder:
                     heapify(heap)
 
     def choose(
-        self, base_fee: int, ranks: Mapping[AccountQueue, int], left: list[int], share_gas: int
+        self,
+        base_fee: int,
+        ranks: Mapping[AccountQueue, int],
+        left: list[int],
+        share_gas: int,
+        paused: Debts | None = None,
     ) -> list[Pooled]:
         """Return the transactions to offer a block, in the order that `Pool.candidates` describes. None is removed
         from the index.
 
         `ranks`: the fair-queue priorities of the queues with ranked heads, which come first. `left`: how many more of
         each kind are wanted; it is counted down. `share_gas`: after this much gas, a contract's calls come last among
-        equal tips.
+        equal tips. The calls of the debtors in `paused` are left out.
         """
         taken, chosen = _Taken(), list[Pooled]()
         firsts = [self._next_offer(line, base_fee, taken) for line in self._lines.values()]
@@ -109,6 +115,9 @@ class TipOrder:
                 heappop(offers)
                 continue
             item = queue.pending[index]
+            if paused is not None and paused.is_debtor(item.transaction):
+                self._skip(offers, base_fee, taken, crowded, paused)
+                continue
             if kind is not _PAYMENT and kind is not _IN_TURN:
                 gas = gas_by_target.get(target := item.transaction.to, 0)
                 if gas >= share_gas and sequence < _LAST:
@@ -147,6 +156,28 @@ class TipOrder:
             crowded.add(queue)
             if offer := self._next_offer(line, base_fee, taken):
                 heappush(offers, offer)
+
+    def _skip(
+        self,
+        offers: list[_Offer],
+        base_fee: int,
+        taken: _Taken,
+        crowded: set[AccountQueue],
+        debts: Debts,
+    ) -> None:
+        """Remove the top of `offers`, a debtor's call, and offer the next head of its line.
+
+        The calls of a contract that is in debt get lines of their own, which are skipped at once.
+        """
+        _, _, queue, index, _, line = heappop(offers)
+        if line is None:
+            return
+        if debts.is_indebted(queue.pending[index].transaction.to):
+            if line.contract != _ANY_CONTRACT:
+                return
+            crowded.add(queue)
+        if offer := self._next_offer(line, base_fee, taken):
+            heappush(offers, offer)
 
     def _next_offer(self, line: _Line, base_fee: int, taken: _Taken) -> _Offer | None:
         """Pop the head with the highest effective tip at `base_fee` from `line`, and return it as an offer; None if

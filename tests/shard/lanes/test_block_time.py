@@ -125,3 +125,42 @@ def test_at_a_slow_pace_a_lane_has_all_the_time_between_two_blocks(is_later_lane
             assert not time.must_wait(LIGHT)
             clock.pass_ms(100)
         assert time.must_wait(LIGHT)
+
+
+def after_leg(lane_1_heavy_ms=0, *, light_ms=0, heavy_ms=0, unpaid_ms=0):
+    """The budgets after a lane 1 and a leg of sums whose transactions have taken these times."""
+    time, now_ms = BlockTime(), [0]
+
+    def run(kind, took_ms):
+        time.must_wait(kind)
+        now_ms[0] += took_ms
+
+    with time.job(Stopwatch(lambda: now_ms[0], lambda: now_ms[0])):
+        run(HEAVY, lane_1_heavy_ms)
+        time.switch_to(PAYMENT)
+        time.renew_for_sums()
+        run(LIGHT, unpaid_ms)
+        time.charge_unpaid()
+        run(LIGHT, light_ms)
+        run(HEAVY, heavy_ms)
+    return time
+
+
+def test_a_legs_gas_shrinks_only_for_the_time_that_its_own_calls_have_paid_for():
+    assert after_leg(light_ms=BLOCK_TIME_MS).affordable(1_000, 0) == 800
+    assert after_leg(BLOCK_TIME_MS, light_ms=10).affordable(1_000, 0) is None
+    assert after_leg(BLOCK_TIME_MS, heavy_ms=10).affordable(0, 1_000) is None
+    assert after_leg(light_ms=10, unpaid_ms=BLOCK_TIME_MS).affordable(1_000, 0) is None
+
+
+def test_slow_heavy_calls_in_a_leg_leave_the_light_ones_their_gas():
+    assert after_leg(heavy_ms=BLOCK_TIME_MS).affordable(0, 1_000) == 800
+    assert after_leg(light_ms=10, heavy_ms=BLOCK_TIME_MS).affordable(1_000, 500) is None
+    assert (
+        after_leg(light_ms=BLOCK_TIME_MS, heavy_ms=BLOCK_TIME_MS).affordable(1_000, 500) == 1_300
+    )
+
+
+@pytest.mark.parametrize(("light_ms", "gas"), [(100, None), (101, 1_980)])
+def test_a_leg_that_takes_half_of_its_planned_time_has_no_limit(light_ms, gas):
+    assert after_leg(light_ms=light_ms).affordable(1_000, 0) == gas

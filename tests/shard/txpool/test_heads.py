@@ -12,6 +12,7 @@ from quarkparsec.errors import Rejected
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.shard.candidate import Kind, Stage, kind_of
 from quarkparsec.shard.txpool import heads, tip_order
+from quarkparsec.shard.txpool.debts import Debts
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.wire.epoch import Work
 from tests.plants import Symptom, expect
@@ -25,7 +26,7 @@ def scanned_candidates(pool, base_fee, count_max):
     """The order of `Pool.candidates` by its docstring: again and again, the best of all senders' next ones."""
     queues = [queue.pending for queue in runnable(pool, base_fee)]
     firsts = [pending[0] for pending in queues if pending[0].candidate.is_ranked]
-    ranks, taken = pool._ranking.ranks(firsts, pool._heads.stuck), [0] * len(queues)
+    ranks, taken = pool._ranking.ranks(firsts, pool._heads.stuck, Debts()), [0] * len(queues)
     left, gas, chosen = [count_max, count_max // 2, min(count_max, 64), 256], Counter(), []
 
     def offer(number):

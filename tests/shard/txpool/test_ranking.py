@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, REPEATED_MISSES, Stage
-from quarkparsec.shard.txpool import ranking
+from quarkparsec.shard.txpool.debts import Costs, Debts
 from quarkparsec.shard.txpool.pool import HEAVY_CANDIDATES_MAX, Pool
 from quarkparsec.types import Recipient, Wei
 from quarkparsec.wire.borrowing import Need
@@ -30,9 +30,10 @@ def miss(pool: Pool, name, **more) -> None:
     pool.follow({}, (), [replace(known.counted(needs=(Need(BOB, KEY),), misses=misses), **more)])
 
 
-def line(pool: Pool) -> list:
+def line(pool: Pool, debts=None) -> list:
     """The ranked transactions, as a block is offered them."""
-    return [each.hash for each in pool.candidates(Wei(1), 1_000) if each.candidate.is_ranked]
+    offered = pool.candidates(Wei(1), 1_000, debts=debts)
+    return [each.hash for each in offered if each.candidate.is_ranked]
 
 
 class Crowd:
@@ -40,6 +41,7 @@ class Crowd:
 
     def __init__(self, to=None, gas_limit=HEAVY_GAS_MIN):
         self.pool, self._to, self._gas_limit = Pool(RULES), to, gas_limit
+        self.debts = Debts()
         self._addresses = (Recipient(each.to_bytes(20, "big")) for each in count(1_000))
 
     def send(self, amount: int) -> list:
@@ -51,7 +53,9 @@ class Crowd:
     def runs_before(self, name, *, newcomers: int = 0) -> int:
         """Each block has time for one run, which never pays. How many come before the next one of this call?"""
         for runs in range(1_000):
-            first = line(self.pool)[0]
+            first, costs = line(self.pool, self.debts)[0], Costs(self.debts)
+            costs.note(self.pool.find(first).transaction, 10)
+            self.debts.add(costs)
             miss(self.pool, first, stage=Stage.RANKED)
             if first == name:
                 return runs
@@ -120,16 +124,14 @@ def test_calls_that_want_a_turn_have_a_line_of_their_own():
     assert sorted(ranks.values()) == list(range(8))
 
 
-def test_a_line_forgets_the_contract_that_it_has_served_longest_ago(monkeypatch):
-    monkeypatch.setattr(ranking, "CONTRACTS_MAX", 2)
-    crowd, queue = Crowd(), ranking.Line()
-    items = [crowd.pool.find(name) for name in crowd.send(4)]
-    for index in (2, 1, 2, 3):
-        queue.note_served(items[index])
-    # Among contracts that count as new, the oldest call is first.
-    assert queue.arrange([items[0], items[1]])[0] == items[0].hash
-    assert queue.arrange([replace(items[0], arrival=9), items[1]])[0] == items[1].hash
-    assert queue.arrange([replace(items[0], arrival=9), items[2]])[0] == items[0].hash
+def test_the_contract_with_the_least_debt_is_first():
+    crowd = Crowd()
+    names, costs = crowd.send(3), Costs(crowd.debts)
+    miss(crowd.pool, names[0])
+    for name, cost_ms in zip(names, (3, 1, 2), strict=True):
+        costs.note(crowd.pool.find(name).transaction, cost_ms)
+    crowd.debts.add(costs)
+    assert line(crowd.pool, crowd.debts)[0] == names[1]
 
 
 def test_a_heavy_call_that_keeps_missing_gets_all_heavy_calls_ranked_and_no_others():

@@ -2,6 +2,7 @@
 
 from functools import cache
 from random import Random
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -13,7 +14,7 @@ from quarkparsec.types import home_key
 from tests.runners.assembler import assemble
 from tests.simulation.contracts import ROUTER, labelled, words
 from tests.simulation.scenery import genesis_of
-from tests.simulation.wallet import wallets
+from tests.simulation.wallet import TIP, wallets
 
 SHARD_COUNT = 8
 USERS = 1_400
@@ -48,6 +49,61 @@ _MAZE_CODE = labelled(
 )
 """Adds 1 to a total. With data, it adds what it finds at the end of a walk through all shards that begins there."""
 
+
+class Costly(NamedTuple):
+    """A generated contract whose calls cost far more time than they pay for, and how it is called.
+
+    A call follows a list through all shards. A link that is only guessed gives itself away, and may then make the run
+    use up its gas. An empty call does nothing.
+    """
+
+    address: bytes
+    steps: int
+    burns: bool
+    ending: str
+    gas_limit: int
+    alternates: bool
+    """Whether a sender makes an empty call before each costly one."""
+
+    @classmethod
+    def draw(cls, seed):
+        random = Random(f"costly {seed}")
+        ending = _ENDINGS[seed % len(_ENDINGS)]
+        gas_limit, alternates = random.choice((490_000, 490_000, 900_000)), random.random() < 0.5
+        return cls(
+            random.randbytes(20),
+            random.randint(5, 30),
+            seed % 4 > 0,
+            ending,
+            gas_limit,
+            alternates,
+        )
+
+    def entry(self):
+        code = labelled(
+            f"""CALLDATASIZE @walk JUMPI STOP :walk 0 CALLDATALOAD 0 MSTORE {self.steps}
+            :step 3000 32 0 SHA3 MOD DUP1 SLOAD DUP1 0 MLOAD ADD 0 MSTORE SWAP1 7 MUL 1 ADD EQ @known JUMPI
+            {"400000 MLOAD" * self.burns} STOP
+            :known 1 SWAP1 SUB DUP1 @step JUMPI {self.ending}"""
+        )
+        links = {words(slot): 7 * slot + 1 for slot in range(3_000)}
+        return GenesisEntry(home_key(self.address), 1, 0, code, links, Spread.STORAGE)
+
+    def calls(self, senders, count):
+        """`count` calls of the last users of all shards, with the highest tips."""
+        random, groups = Random(self.address), wallets(SHARD_COUNT, USERS)
+        for number in range(count):
+            nonce, sender = divmod(number, senders)
+            wallet = groups[sender % SHARD_COUNT][-1 - sender // SHARD_COUNT]
+            data = b"" if self.alternates and not nonce % 2 else random.randbytes(32)
+            call = wallet.sign(nonce, self.address, 0, data, self.gas_limit, tip=2 * TIP)
+            yield Candidate(call, call.origin_key, True)
+
+
+_ENDINGS = "", "0 0 0 CREATE", f"0 0 4 0 0 0x{MAZE.hex()} GAS CALL"
+"""After the walk: nothing; what sums can't express; or a change of the word that the load "total" uses."""
+COSTLY = [*map(Costly.draw, range(6))]
+
 LOADS = {
     "pairs": lambda random: (ENTRANCE, words(*random.choice(PAIRS))),
     "one pool": lambda _: (ENTRANCE, words(*PAIRS[0])),
@@ -76,7 +132,7 @@ def genesis():
     spread = GenesisEntry(home_key(SPREAD_TOKEN), 1, 0, TOKEN, held, Spread.STORAGE)
     alloc = contract(ENTRANCE, ROUTER) | {SPREAD_TOKEN: spread}
     alloc[MAZE] = GenesisEntry(home_key(MAZE), 1, 0, _MAZE_CODE, held, Spread.STORAGE)
-    alloc |= contract(PLAIN_COIN, COIN)
+    alloc |= contract(PLAIN_COIN, COIN) | {each.address: each.entry() for each in COSTLY}
     key, held = home_key(SPREAD_COLLECTION), {**held, words(0): 10_000}
     alloc[SPREAD_COLLECTION] = GenesisEntry(key, 1, 0, COLLECTION, held, Spread.STORAGE)
     for each in CHILDREN:

@@ -31,6 +31,9 @@ COSTS_MS = {"runs": 3.2, "candidates": 0.5, "submitted": 0.5, "locks": 0.2, "inc
 So blocks have an eighth of their usual transactions, and the test is quick.
 A dealt call counts as a submitted one, and a promised sum as a lock."""
 
+BURNT_GAS_MIN, BURNT_MS = 300_000, 40
+"""A run that uses so much gas takes this much longer, as a loop of signature checks does."""
+
 SLAVES = tuple(SlavePlace(f"slave-{number}", "127.0.0.1", number) for number in range(SHARD_COUNT))
 
 WARM_BLOCKS = 5
@@ -54,12 +57,16 @@ def _first_disks():
 class BacklogWorld(FaultlessCluster):
     """One run. `backlog`: the calls that wait in each shard.
 
-    `extra`: calls that reach shard 0 first. They count neither as backlog nor for the rate.
+    `extra`: calls that reach their shards first. They count neither as backlog nor for the rate.
     """
 
-    def __init__(self, load, backlog, extra=(), blocks=COUNTED_BLOCKS):
+    def __init__(self, load, backlog, extra=(), blocks=COUNTED_BLOCKS, warm_blocks=WARM_BLOCKS):
         super().__init__(genesis(), _first_disks())
-        self._extra, self._counted_blocks, self.extra_done = extra, blocks, 0
+        self._extra = {process: [] for process in self.shards.values()}
+        for call in extra:
+            self._extra[self.shards[call.transaction.origin_key % SHARD_COUNT]].append(call)
+        self._extra_raws = {call.transaction.raw for call in extra}
+        self._counted_blocks, self._warm_blocks, self.extra_done = blocks, warm_blocks, 0
         self._calls = {shard: calls(load, shard_id) for shard_id, shard in self.shards.items()}
         self._backlog = backlog
         self._counts, self._worked_ms = Counter(), 0.0
@@ -70,13 +77,16 @@ class BacklogWorld(FaultlessCluster):
         with ExitStack() as stack:
             self._count_work(stack)
             self.start()
-            self.at(self.now_ms + 100, partial(self.admit, self.shards[0], self._extra))
             for process in self.shards.values():
+                self.at(self.now_ms + 100, partial(self.admit, process, self._extra[process]))
                 self.at(self.now_ms + 100, partial(self._fill, process))
-            self.run_until(lambda: len(self._blocks) >= WARM_BLOCKS + self._counted_blocks)
-        (began_ms, before), (ended_ms, after) = self._blocks[WARM_BLOCKS - 1], self._blocks[-1]
+            self.run_until(lambda: len(self._blocks) >= self._warm_blocks + self._counted_blocks)
+        (began_ms, before), (ended_ms, after) = (
+            self._blocks[self._warm_blocks - 1],
+            self._blocks[-1],
+        )
         counts = after - before
-        done = counts["included"] - self.extra_done
+        done = counts["included"] - counts["extra"]
         return Result(
             1_000 * done / (ended_ms - began_ms),
             counts["runs"] / done,
@@ -93,12 +103,24 @@ class BacklogWorld(FaultlessCluster):
 
             return counted
 
-        evm = counting("runs", dispatch.load_evm())
+        real_run, real_batch = dispatch.load_evm(), dispatch.load_batch_runner()
+
+        def run(*arguments):
+            outcome = real_run(*arguments)
+            self._worked_ms += BURNT_MS * (getattr(outcome, "gas_used", 0) >= BURNT_GAS_MIN)
+            return outcome
+
+        def run_batch(journal, block, calls, *rest):
+            results, version = real_batch(journal, block, calls, *rest)
+            for (_, gas, *_), result in zip(calls, results, strict=False):
+                self._worked_ms += BURNT_MS * (gas - result.gas_left >= BURNT_GAS_MIN)
+            self._counts["runs"] += len(results)
+            self._worked_ms += len(results) * COSTS_MS["runs"]
+            return results, version
+
+        evm = counting("runs", run)
         stack.enter_context(patch.object(dispatch, "load_evm", lambda: evm))
-        batch = counting(
-            "runs", dispatch.load_batch_runner(), lambda _, __, calls, *___: len(calls)
-        )
-        stack.enter_context(patch.object(dispatch, "load_batch_runner", lambda: batch))
+        stack.enter_context(patch.object(dispatch, "load_batch_runner", lambda: run_batch))
         for name, owner, method, *amount in (
             ("candidates", Taker, "_take"),
             ("candidates", Taker, "_run_batch", lambda _, batch: len(batch)),
@@ -112,6 +134,7 @@ class BacklogWorld(FaultlessCluster):
             ),
             ("locks", LockTable, "apply", lambda _, command: len(getattr(command, "needs", ()))),
             ("included", BlockDraft, "include"),
+            ("extra", BlockDraft, "include", lambda _, call, *__: call.raw in self._extra_raws),
             ("turns", LockEscalation, "receive"),
         ):
             counted = counting(name, getattr(owner, method), *amount)
@@ -119,9 +142,8 @@ class BacklogWorld(FaultlessCluster):
 
     def _fill(self, process):
         pool = process.machine.pool
-        left = sum(pool.find(call.transaction.hash) is not None for call in self._extra)
-        if process is self.shards[0]:
-            self.extra_done = len(self._extra) - left
+        left = sum(pool.find(call.transaction.hash) is not None for call in self._extra[process])
+        self.extra_done = self._counts["extra"]
         self.admit(process, [*islice(self._calls[process], self._backlog + left - len(pool))])
 
     # --- what the processes ask of their world

@@ -14,6 +14,7 @@ from typing import Final
 from zlib import crc32
 
 from quarkparsec.broker.broker import TicketEnding
+from quarkparsec.broker.causes import TicketCause
 from quarkparsec.chain.creation import requested_key
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.runners.patterns.pattern import Pattern
@@ -27,13 +28,13 @@ from quarkparsec.shard.candidate import (
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
-from quarkparsec.shard.lanes.predictor import function_of, layout_of
-from quarkparsec.shard.lanes.sums.leg import Call
+from quarkparsec.shard.lanes.predictor import Prediction, function_of, layout_of
+from quarkparsec.shard.lanes.sums.call import Call
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.shard.txpool.pooled import Pooled
 from quarkparsec.state.account import Spread
 from quarkparsec.state.word_table import WordTable
-from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardId, ShardKey
+from quarkparsec.types import RECIPIENT_BYTES, Hash32, LockType, Recipient, ShardId, ShardKey
 from quarkparsec.wire.borrowing import Need
 from quarkparsec.wire.load import NO_GROUP, SEVERAL_GROUPS, UNKNOWN_GROUP, Census, LegPlan
 from quarkparsec.wire.sums import Fate
@@ -44,6 +45,12 @@ promised sums."""
 
 GROUPS_PER_SHARD: Final = 256
 """Conflict keys are hashed into so many groups, so that the master's work doesn't grow with the calls."""
+
+_CAUSES: Final = {
+    Fate.RETURNED: TicketCause.RETURNED,
+    Fate.UNSETTLED: TicketCause.UNSETTLED,
+    Fate.BARRED: TicketCause.BARRED,
+}
 
 
 class Source:
@@ -147,25 +154,20 @@ class Source:
         return dealt
 
     def settle(self, outcomes: Iterable[tuple[Call, tuple[Fate, int]]]) -> None:
-        """Apply `outcomes`, the fate and the gas of each call that was dealt out.
+        """Apply `outcomes`, which have the fate of each call that was dealt out, and its gas or its runs on guesses.
 
         Update the gas estimates, and remove the executed calls, and those left for another block, from the deferred
         transactions. What remains takes tickets or lane 3.
         """
-        gases = defaultdict[Pattern | bytes, list[int]](list)
-        for call, (fate, gas) in outcomes:
+        executed, misses = list[tuple[Call, int]](), dict[Hash32, int]()
+        for call, (fate, number) in outcomes:
             call.fate = fate
-            if fate is not Fate.EXECUTED:
-                call.unpaid_gas = gas
-            else:
-                gases[call.pattern or function_of(call.transaction)].append(gas)
-        self._caches.unstudied_gas.clear()
-        for kind, used in gases.items():
-            self._work.tickets.endings[TicketEnding.EXECUTED] += len(used)
-            if isinstance(kind, Pattern):
-                kind.gas = (kind.gas + sum(used)) // (1 + len(used))
-            else:
-                self._caches.unstudied_gas[kind] = sum(used) // len(used)
+            if fate is Fate.EXECUTED:
+                executed.append((call, number))
+            elif fate is Fate.UNSETTLED:
+                misses[call.transaction.hash] = number
+        self._work.tickets.endings[TicketEnding.EXECUTED] += len(executed)
+        self._learn_gas(executed)
         deferred, stopped = self._work.deferred, dict[Recipient, Call]()
         for call in self._calls:
             sender = call.transaction.sender
@@ -179,31 +181,51 @@ class Source:
         is_whole = len(self._lane_router.present) == self._lane_router.shard_count
         worst = Fate.BARRED if is_whole else Fate.UNSETTLED
         if failed := [call for call in stopped.values() if Fate.UNSETTLED <= call.fate <= worst]:
-            self._fall_back(failed)
-
-    def _fall_back(self, failed: Sequence[Call]) -> None:
-        """Restrict, for the next epochs, the functions and senders whose calls have mostly failed to settle in sums.
-
-        Their calls are first put into one leg, and barred from sums if they fail again. `failed` has at most one call
-        of each sender. A heavy call that didn't settle is also moved to the fair queue.
-        """
-        fallbacks, deferred = self._caches.fallbacks, self._work.deferred
-        executed = [call.transaction for call in self._calls if call.fate is Fate.EXECUTED]
-        successes = Counter([*map(function_of, executed), *[call.sender for call in executed]])
-        failures = Counter([function_of(call.transaction) for call in failed])
-        before = fallbacks.copy()
+            self._note_misfits(failed)
         for call in failed:
-            function, sender = function_of(call.transaction), call.transaction.sender
-            if call.transaction.gas_limit >= HEAVY_GAS_MIN and call.fate is Fate.UNSETTLED:
-                needs = (Need(sender, call.transaction.origin_key, LockType.WRITE),)
-                misses = MISSES_MAX if call.unpaid_gas else REPEATED_MISSES
-                ranked = deferred[sender][0].counted(misses=misses, needs=needs)
-                deferred[sender][0] = ranked
-                self._work.learn(ranked)
-            if failures[function] > 1 + successes[function] // 4:
-                fallbacks[function] = Fate.BARRED if function in before else call.fate
-            elif len(deferred[sender]) > successes[sender] + (call.fate is Fate.BARRED):
-                fallbacks[sender] = Fate.BARRED if sender in before else Fate.UNSETTLED
+            if call.fate is Fate.UNSETTLED:
+                self._count_misses(call, misses[call.transaction.hash])
+        self._work.ticket_causes.update(
+            {
+                sender: _CAUSES[call.fate]
+                for sender, call in stopped.items()
+                if call.fate in _CAUSES
+            }
+        )
+
+    def _learn_gas(self, executed: Iterable[tuple[Call, int]]) -> None:
+        """Update the estimates of gas from the `executed` calls, each given with the gas that it has used."""
+        gases = defaultdict[Pattern | bytes, list[int]](list)
+        for call, gas in executed:
+            gases[call.pattern or function_of(call.transaction)].append(gas)
+        self._caches.unstudied_gas.clear()
+        for kind, used in gases.items():
+            if isinstance(kind, Pattern):
+                kind.gas = (kind.gas + sum(used)) // (1 + len(used))
+            else:
+                self._caches.unstudied_gas[kind] = sum(used) // len(used)
+
+    def _note_misfits(self, failed: Sequence[Call]) -> None:
+        """Remember the functions of which most calls have `failed` to settle in sums, or were barred.
+
+        `failed` has at most one call of each sender, so one sender can't make a function a misfit.
+        """
+        executed = [call.transaction for call in self._calls if call.fate is Fate.EXECUTED]
+        successes = Counter(map(function_of, executed))
+        failures = Counter([(function_of(call.transaction), call.fate) for call in failed])
+        for (function, fate), count in failures.items():
+            if count > max(1, successes[function]):
+                self._caches.misfits[function] = fate
+
+    def _count_misses(self, call: Call, guessed_runs: int) -> None:
+        """Count the `guessed_runs` of the unsettled `call` as misses, since batches would find its keys no sooner. So
+        it may enter the fair queue, or go straight to a lock escalation.
+        """
+        queue = self._work.deferred[sender := call.transaction.sender]
+        if queue and guessed_runs >= REPEATED_MISSES:
+            needs = (Need(sender, call.transaction.origin_key, LockType.WRITE),)
+            queue[0] = queue[0].counted(misses=min(guessed_runs, MISSES_MAX), needs=needs)
+            self._work.learn(queue[0])
 
     # --- the census
 
@@ -217,7 +239,7 @@ class Source:
             if call.runs_code
         }
         found, size, suspects = [], 0, self._work.probation.weights
-        barred = {name for name, fate in self._caches.fallbacks.items() if fate is Fate.BARRED}
+        barred = {name for name, fate in self._caches.misfits.items() if fate is Fate.BARRED}
         for candidate in candidates if last else ():
             call = candidate.transaction
             if call.nonce > last.get(call.sender, -1):
@@ -232,11 +254,13 @@ class Source:
                 or call.hash in suspects
                 or size > FRAME_BYTES_MAX // 4
                 or (call.access_list and requested_key(call) is not None)
-                or (barred and (call.sender in barred or function_of(call) in barred))
+                or (barred and function_of(call) in barred)
                 or self._time.excludes(kind_of(call))
                 or not self._lane_router.can_serve(candidate)
             ):
                 del last[call.sender]
+                cause = TicketCause.RANKED if candidate.stage else TicketCause.BARRED
+                self._work.ticket_causes[call.sender] = cause
             else:
                 found.append(candidate)
         return found
@@ -247,60 +271,72 @@ class Source:
 
         Return for each group the shard in which its calls would borrow least.
         """
-        base_fee, match = self._work.draft.context.base_fee, self._caches.predictor.match
+        base_fee, debts = self._work.draft.context.base_fee, self._caches.debts
         by_sender = defaultdict[Recipient, list[tuple[Call, Sequence[bytes]]]](list)
-        counts, fallbacks = Counter[bytes](), self._caches.fallbacks
-        table, groups = WordTable(self._work.draft.state.shard, self._caches.stale, {}), {}
-        unstudied_gas, known = self._caches.unstudied_gas, self._caches.conflict_keys
-        self._caches.conflict_keys = {}
-        layouts = Counter([layout_of(call.transaction) for call in self.offered])
-        for candidate in self.offered:
-            transaction, conflict_keys = candidate.transaction, list[bytes]()
-            (pattern, is_own), earlier = match(transaction), by_sender[transaction.sender]
+        table = WordTable(self._work.draft.state.shard, self._caches.stale, {})
+        predictions, unstudied_gas = self._predict(table), self._caches.unstudied_gas
+        for candidate, (pattern, is_own, keys) in zip(self.offered, predictions, strict=True):
+            transaction = candidate.transaction
             tip = min(transaction.max_priority_fee_per_gas, transaction.max_fee_per_gas - base_fee)
             usual_gas = pattern.gas if pattern else unstudied_gas.get(function_of(transaction))
             gas = min(usual_gas or transaction.gas_limit, transaction.gas_limit)
             group = NO_GROUP if is_own else UNKNOWN_GROUP
             call = Call(transaction, gas, _class_of(tip), group, pattern)
-            if earlier:
+            if earlier := by_sender[transaction.sender]:
                 call.tip_class = min(call.tip_class, earlier[-1][0].tip_class)
-            # A few calls without a pattern are cheapest in their contract's shard, so group them by contract.
-            is_unknown = pattern is None and candidate.runs_code
-            is_rare = is_unknown and layouts[layout_of(transaction)] < self._calls_min
-            if transaction.sender in fallbacks:
-                call.group = SEVERAL_GROUPS
-            elif is_rare or (fallbacks and function_of(transaction) in fallbacks):
-                conflict_keys = [transaction.to or b""]
-            elif pattern and is_own and pattern.conflict_names:
-                before, conflict_keys = known.get(transaction.hash, (None, conflict_keys))
-                if before is not pattern:
-                    conflict_keys = pattern.conflict_keys(transaction, table)
-                self._caches.conflict_keys[transaction.hash] = pattern, conflict_keys
-            for conflict_key in conflict_keys:
-                counts[conflict_key] += 1
-            earlier.append((call, conflict_keys))
+                call.is_debtor = earlier[-1][
+                    0
+                ].is_debtor  # it must not overtake one that comes last
+            if call.is_debtor or (debts.has_debtors and debts.is_debtor(transaction)):
+                call.is_debtor, call.group, keys = True, SEVERAL_GROUPS, ()
+            earlier.append((call, keys))
             self._calls.append(call)
-        usual = Counter(map(self._lane_router.destination_of, self.offered)).most_common(1)
-        homes = {group: home for home, _ in usual for group in (NO_GROUP, SEVERAL_GROUPS)}
-        count = self._lane_router.shard_count
-        keys: dict[object, ShardKey] = {
-            call.transaction.to: call.frame_key for call in self.offered
-        }
-        for conflict_key in counts:
-            # The group includes the contract's home shard, so that contracts of different homes never share a group.
-            contract = conflict_key[:RECIPIENT_BYTES]
-            number = crc32(conflict_key) % GROUPS_PER_SHARD
-            group = groups[conflict_key] = contract[-1] % count + count * number
-            entry, home = table.look_up(Recipient(contract)), keys.get(contract)
-            # A spread contract has no home. Its groups stay in one shard, which then knows their words.
-            if entry is not None and entry.spread is Spread.STORAGE:
-                home = ShardKey(number)
-            homes[group] = ShardId((table.place(contract)[1] if home is None else home) % count)
+        counts = Counter(chain(*[keys for _, _, keys in predictions]))
+        groups, homes = self._place_groups(counts, table)
         for calls in by_sender.values() if counts else ():
-            _join_groups(calls, groups, counts)
+            if len(calls) > 1 or len(calls[0][1]) > 1:
+                _join_groups(calls, groups, counts)
+            elif calls[0][1]:
+                calls[0][0].group = groups[calls[0][1][0]]
         return {
             group: homes[group] for group in {max(NO_GROUP, call.group) for call in self._calls}
         }
+
+    def _predict(self, table: WordTable) -> list[Prediction]:
+        """Return the pattern and the conflict keys of each offered transaction."""
+        predictor, misfits = self._caches.predictor, self._caches.misfits
+        calls = [candidate.transaction for candidate in self.offered]
+        predictions = predictor.predict_all(calls, table)
+        unknown = [index for index, (pattern, _, _) in enumerate(predictions) if pattern is None]
+        layouts = Counter([layout_of(calls[index]) for index in unknown])
+        # A few calls without a pattern are cheapest in their contract's shard, so group them by contract.
+        for index in range(len(calls)) if misfits else unknown:
+            call, (pattern, is_own, _) = calls[index], predictions[index]
+            is_unknown = pattern is None and self.offered[index].runs_code
+            is_rare = is_unknown and layouts[layout_of(call)] < self._calls_min
+            if is_rare or function_of(call) in misfits:
+                predictions[index] = pattern, is_own, [call.to or b""]
+        return predictions
+
+    def _place_groups(
+        self, conflict_keys: Iterable[bytes], table: WordTable
+    ) -> tuple[dict[bytes, int], dict[int, ShardId]]:
+        """Return the group of each of `conflict_keys`, and the shard in which each group would borrow least."""
+        count, groups = self._lane_router.shard_count, {}
+        usual = Counter([call.frame_key % count for call in self.offered]).most_common(1)
+        homes = {group: ShardId(home) for home, _ in usual for group in (NO_GROUP, SEVERAL_GROUPS)}
+        keys: dict[object, int] = {call.transaction.to: call.frame_key for call in self.offered}
+        for conflict_key in conflict_keys:
+            # The group includes the contract's home shard, so that contracts of different homes never share a group.
+            contract = Recipient(conflict_key[:RECIPIENT_BYTES])
+            number = crc32(conflict_key) % GROUPS_PER_SHARD
+            group = groups[conflict_key] = contract[-1] % count + count * number
+            entry, home = table.look_up(contract), keys.get(contract)
+            # A spread contract has no home. Its groups stay in one shard, which then knows their words.
+            if entry is not None and entry.spread is Spread.STORAGE:
+                home = number
+            homes[group] = ShardId((table.place(contract)[1] if home is None else home) % count)
+        return groups, homes
 
 
 def _join_groups(
@@ -319,7 +355,8 @@ def _join_groups(
     if keys:
         group = groups[keys[0]]
         for call, own in calls:
-            if len(keys) > 1 and any(counts[key] > 1 and groups[key] != group for key in own):
+            is_apart = any(counts[key] > 1 and groups[key] != group for key in own)
+            if call.is_debtor or (len(keys) > 1 and is_apart):
                 group = SEVERAL_GROUPS
             call.group = group
 

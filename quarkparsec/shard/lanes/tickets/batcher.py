@@ -396,7 +396,10 @@ class Batcher:
                 refusals = tuple(
                     [task.refusal for task in submission.tasks if task.refusal is not None]
                 )
-                answer = SubmitResponse(submission.number, self._draft.gas_left, refusals)
+                costs_us = tuple([task.cost_us for task in submission.tasks])
+                answer = SubmitResponse(
+                    submission.number, self._draft.gas_left, refusals, costs_us=costs_us
+                )
                 self._answers[submission.source, submission.number] = answer
                 self._open.remove(submission)
                 outgoing.append((submission.source, answer))

@@ -26,6 +26,7 @@ from enum import Enum, auto
 from itertools import chain
 from typing import Final
 
+from quarkparsec.broker.causes import Rerun
 from quarkparsec.broker.lock_table import Verdict
 from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.errors import ExecutionFault
@@ -135,6 +136,8 @@ class Decider:
         if not can_share:
             self.end_leg(loan)
         decision = self._try(task, ticket, loan, wounds, is_first=is_first)
+        task.took_ms = self._time.run_ms
+        task.spent_ms += task.took_ms
         # The home of a new or deleted account must learn of that before any other transaction runs.
         is_last = not can_share or self._draft.journal.has_created_or_deleted
         if decision is not Decision.EXECUTED or is_last:
@@ -213,6 +216,7 @@ class Decider:
         else:
             required_key, lacking = None, outcome.needs
         self._draft.journal.rollback(0)
+        self._work.tickets.reruns[Rerun.MISS] += 1
         if task.is_likely_unpaid:
             self._time.charge_unpaid()
         if required_key is not None:
@@ -323,6 +327,7 @@ class Decider:
             wounds += self._participant.answers(replies)
             if verdict is not Verdict.PROCEED:
                 self._draft.journal.rollback(0)
+                self._work.tickets.reruns[Rerun.LOCK] += 1
                 task.accessed = accessed
                 return _HELD_BACK[verdict]
         if self._leg is None:

@@ -109,7 +109,10 @@ class LockEscalation:
                 task.refuse(Obstacle.NO_ROOM)
         refusals = tuple([task.refusal for task in self._tasks if task.refusal is not None])
         source, number = self._submission_id
-        self._answer = SubmitResponse(number, self._draft.gas_left, refusals)
+        # All shards have waited for the escalation, so all of its time is unpaid.
+        cost_us = 1_000 * (now_ms - self._began_ms) // len(self._tasks) if self._running else 0
+        costs_us = (cost_us,) * len(self._tasks)
+        self._answer = SubmitResponse(number, self._draft.gas_left, refusals, costs_us=costs_us)
         return [(source, self._answer)]
 
     def end_run(self) -> None:

@@ -27,6 +27,7 @@ from typing import Final
 from msgspec.structs import replace
 
 from quarkparsec.broker.broker import TicketEnding
+from quarkparsec.broker.causes import TicketCause
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
 from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Finding, Kind, Stage, kind_of
@@ -77,7 +78,7 @@ class Submitter:
     ) -> None:
         self._was_busy, self._busy = caches.busy_shards.copy(), caches.busy_shards
         self._busy.clear()
-        self._fallbacks: Final = caches.fallbacks
+        self._misfits: Final = caches.misfits
         self._work: Final = work
         self._draft: Final = work.draft
         self._lane_router: Final = lane_router
@@ -164,6 +165,9 @@ class Submitter:
                 if index not in refused
             ]
         )
+        for index, cost_us in enumerate(answer.costs_us):
+            call = sent.candidates[index].transaction
+            self._work.costs.note(call, cost_us / 1_000, is_executed=index not in refused)
         put_off: set[Recipient] = set()
         returned = Counter[Recipient]()
         for refusal in answer.refusals:
@@ -225,6 +229,10 @@ class Submitter:
     ) -> Outgoing:
         item = Submit(next(self._numbers), tuple(map(self._submitted, candidates)), is_turn)
         self._sent[destination] = _Sent(item, candidates, now_ms)
+        cause_of = self._work.ticket_causes.get
+        self._work.tickets.causes.update(
+            [cause_of(each.transaction.sender, TicketCause.FEW_CALLS) for each in candidates]
+        )
         return destination, item
 
     def _enqueue(self, sender: Recipient) -> None:
@@ -305,7 +313,7 @@ class Submitter:
         return (
             destination != self._lane_router.shard_id
             and call.gas_limit > self._gas_left[destination]
-            and self._fallbacks.get(function_of(call)) is Fate.BARRED
+            and self._misfits.get(function_of(call)) is Fate.BARRED
             and self._draft.context.creates_at_home(call)
             and not (candidate.is_pinned or candidate.stage)
         )

@@ -7,6 +7,7 @@ from typing import Final
 
 from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.shard.candidate import REPEATED_MISSES, Kind, kind_by_gas
+from quarkparsec.shard.txpool.debts import cost_ms
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
@@ -46,12 +47,19 @@ class Task:
         self.has_changed_path = False
         """Whether the last abandoned run needed none of the slots that the run before it had lacked."""
         self.is_executed = False
+        self.spent_ms = self.took_ms = 0.0
+        """The time of all runs in this epoch, and that of the last one."""
         self.predicted: list[Need] = []
         """The keys that the predictor has named for the transaction's last batch."""
         self.was_postponed = False
         """Whether a batch has already postponed it once, because the borrowed words changed its prediction."""
         self.refusal: NotExecuted | None = None
         self.need(submitted.needs)
+
+    @property
+    def cost_us(self) -> int:
+        """The time that the transaction has cost without paying; negative if its fee covers more."""
+        return int(1_000 * cost_ms(self.spent_ms, self.took_ms if self.is_executed else None))
 
     def count_misses(self, count: int) -> None:
         """Add `count` to the transaction's misses, for one abandoned run."""

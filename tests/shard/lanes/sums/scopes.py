@@ -85,7 +85,7 @@ class Scope:
         shards = SummingShards() if guess == "nothing known" else self._shards
         shards.rewind()
         for each in SHARDS:
-            shards.caches[each].fallbacks.clear()
+            shards.caches[each].misfits.clear()
             if guess == "stale words":
                 shards.caches[each].recent_words = _AnyWord()
         for shard_id, (at, entry) in product((0, 2), self._stale_contracts().items()):

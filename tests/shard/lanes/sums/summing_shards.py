@@ -1,16 +1,19 @@
 """Four shards that run their calls by sums, and one plain EVM that runs each block again in its order."""
 
 from collections import Counter
+from contextlib import nullcontext
 from functools import cache
 from typing import NamedTuple
 
 from msgspec.structs import replace
 
 from quarkparsec.chain.transaction import decode_transaction
+from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.primitives.store import prefix_stop
 from quarkparsec.runners.dispatch import execute
 from quarkparsec.runners.outcome import Done
 from quarkparsec.shard.blocks.building import build_block
+from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.state.account import Spread, is_portable
 from quarkparsec.state.entry import GenesisEntry
@@ -84,6 +87,17 @@ class Played(NamedTuple):
         return [self.settled.done(each).receipt.status for each in self.calls]
 
 
+class _CountedTime(BlockTime):
+    """Budgets on one clock for all lanes, which these rounds don't divide into jobs."""
+
+    def __init__(self, clock):
+        super().__init__()
+        self._stopwatch, self._since_ms = Stopwatch(clock, clock), clock()
+
+    def job(self, _watch):
+        return nullcontext()
+
+
 class SummingShards(FourShards):
     """Four shards with the accounts of `dapps`. `rules`: other fields of the blocks' context."""
 
@@ -91,6 +105,13 @@ class SummingShards(FourShards):
         super().__init__()
         self.chain = self.chain._replace(**rules)
         self.rewind()
+
+    def clock(self):
+        """The milliseconds that all shards have worked. A test may replace this."""
+        return 0
+
+    def block_time(self):
+        return _CountedTime(lambda: self.clock())
 
     def rewind(self):
         """Go back to the first state. The shards keep what they remember, as after aborted rounds."""

@@ -2,9 +2,10 @@
 
 import pytest
 
+from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.sums import leg
 from quarkparsec.shard.lanes.sums.leg import Leg
+from quarkparsec.shard.txpool.debts import PAID_RUNS
 from tests.shard.lanes.sums.dapps import PAYING_CHASE, USERS, Do, chase, robot
 from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 
@@ -26,30 +27,29 @@ def noted(monkeypatch):
     return found
 
 
-@pytest.mark.parametrize("count", [8, 9])
-def test_eight_unknown_calls_run_on_guesses(count, noted):
+@pytest.mark.parametrize("count", [4, 5])
+def test_four_unknown_calls_run_on_guesses(count, noted):
     senders = [*USERS[0], *USERS[1], *USERS[2]][:count]
     intents = [(sender, robot((Do.LOAD, 1)), LIGHT) for sender in senders]
     assert SummingShards().play(*intents, plan=legs_at(0)).ways == "s" * count
-    assert sum(bool(gas) for passes, _, gas in noted if passes == noted[0][0]) == 8
+    assert sum(bool(gas) for passes, _, gas in noted if passes == noted[0][0]) == 4
 
 
 def test_a_call_leaves_with_its_fourth_change(noted, monkeypatch):
     monkeypatch.setattr(Leg, "_is_scout", lambda *_: False)  # whose changes wouldn't count
-    assert SummingShards().play((ANN, (PAYING_CHASE, b"walk"), LIGHT)).ways == "t"
+    played = SummingShards().play((ANN, (PAYING_CHASE, b"walk"), LIGHT))
+    assert [each.needs_turn for each in played.settled.learned] == [True]
     assert max(changes for _, changes, _ in noted) == 4
 
 
-def test_a_call_leaves_with_its_second_heavy_run_on_guesses(noted, monkeypatch):
-    def ways():
-        return SummingShards().play((ANN, chase(1, 3), LIGHT)).ways
-
-    assert ways() == "s"
-    *_, second_gas, _ = sorted(gas for *_, gas in noted)
-    monkeypatch.setattr(leg, "HEAVY_GAS_MIN", second_gas + 1)
-    assert ways() == "s"
-    monkeypatch.setattr(leg, "HEAVY_GAS_MIN", second_gas)
-    assert ways() == "t"
+@pytest.mark.parametrize(
+    ("run_ms", "ways"), [(UNPAID_TIME_MS / 2 - 1, "s"), (UNPAID_TIME_MS / 2, "t")]
+)
+def test_a_call_leaves_once_its_unpaid_runs_have_used_their_time(run_ms, ways, noted, runs):
+    shards = SummingShards()
+    shards.clock = lambda: run_ms * runs.total()
+    assert shards.play((ANN, chase(1, 5), LIGHT)).ways == ways
+    assert len(noted) == PAID_RUNS + 2 + (ways == "s")
 
 
 def test_a_call_may_have_all_the_gas_that_the_block_has_left(monkeypatch):

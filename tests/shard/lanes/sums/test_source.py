@@ -6,11 +6,12 @@ from itertools import chain
 import pytest
 
 from quarkparsec.root.load.leg_plan import plan_legs
-from quarkparsec.shard.lanes.caches import FALLBACK_EPOCHS
+from quarkparsec.shard.lanes.caches import MEMORY_EPOCHS
 from quarkparsec.shard.lanes.sums import lane
 from quarkparsec.shard.lanes.sums.lane import EXCHANGES_MAX
 from quarkparsec.shard.lanes.sums.leg import Leg
 from quarkparsec.shard.lanes.sums.source import Source
+from quarkparsec.shard.txpool.debts import PAID_RUNS, Debts
 from quarkparsec.wire.sums import Fate
 from tests.plants import Symptom, expect
 from tests.serializability.violation import require
@@ -78,12 +79,13 @@ def test_each_shard_has_the_first_leg_in_turn():
     assert firsts == set(SHARDS)
 
 
-def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
+def test_a_sender_whose_calls_never_settle_soon_gets_few_exchanges(runs):
     shards, exchanges = SummingShards(), []
+    shards.clock = lambda: runs.total() / 2
     usual = practised(PAYMENTS, shards).exchanges
     for start in range(1, 400, 80):
-        if start > 300:
-            shards.caches[0].begin_block(FALLBACK_EPOCHS)
+        for period in (1, 2, 3) if start > 300 else ():
+            shards.caches[0].begin_block(period * MEMORY_EPOCHS)
         played = shards.play((LONER, chase(start, 40), LIGHT), *PAYMENTS)
         require(played.exchanges <= EXCHANGES_MAX, "the exchanges go on")
         assert played.ways[0] != "s"
@@ -91,20 +93,28 @@ def test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs(runs):
         assert {runs[each.hash] for each in played.calls[1:]} == {1}
         assert runs[played.calls[0].hash] <= EXCHANGES_MAX + 5
         exchanges.append(played.exchanges)
-    assert usual < exchanges[0]
-    require(max(exchanges[2:4]) <= usual, "one sender slows every epoch")
-    assert exchanges[4] > usual, "it gets another chance"
+    debtors = PAID_RUNS + 4
+    assert usual < debtors < exchanges[0]
+    require(max(exchanges[1:4]) == debtors, "one sender slows every epoch")
+    assert exchanges[4] > debtors, "its debt is forgiven"
 
 
 def test_a_call_that_keeps_changing_a_shared_word_makes_the_others_run_three_times_at_most(runs):
     shards = SummingShards()
+    shards.clock = lambda: runs.total() / 2
     practised(PAYMENTS, shards)
     played = shards.play((LONER, (dapps.PAYING_CHASE, b""), LIGHT | {"tip": 50}), *PAYMENTS)
     assert played.ways[0] != "s"
     assert set(played.ways[1:]) == {"s"}
     # At first, in the first closing pass, and once the call has left.
     require(max(runs[call.hash] for call in played.calls[1:]) <= 3, "the others run in every pass")
-    assert [*chain(*[shards.caches[shard].fallbacks for shard in SHARDS])] == [LONER.recipient]
+    for caches in shards.caches.values():
+        caches.begin_block(shards.epoch + 1)
+    debtors = [
+        [call for call in played.calls if it.debts.is_debtor(call)]
+        for it in shards.caches.values()
+    ]
+    assert [*chain(*debtors)] == played.calls[:1]
 
 
 def test_a_leg_that_runs_outdated_calls_at_once_is_found(runs, monkeypatch):
@@ -172,7 +182,7 @@ PLANTS = {
         [(lane, "OPEN_EXCHANGES", 999), (lane, "EXCHANGES_MAX", 999)],
         "the exchanges go on",
     ),
-    "no fallback": ([(Source, "_fall_back", lambda *_: None)], "one sender slows every epoch"),
+    "no debts": ([(Debts, "add", lambda *_: None)], "one sender slows every epoch"),
 }
 
 
@@ -181,7 +191,7 @@ def test_a_planted_bug_lets_one_sender_hold_up_the_others(bug, runs, monkeypatch
     patches, words = PLANTS[bug]
     for patch in patches:
         monkeypatch.setattr(*patch)
-    check = test_a_sender_whose_calls_never_settle_is_soon_kept_from_the_legs
+    check = test_a_sender_whose_calls_never_settle_soon_gets_few_exchanges
     expect(Symptom(words), lambda _: check(runs), [0])
 
 

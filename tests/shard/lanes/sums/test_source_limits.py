@@ -1,13 +1,14 @@
 """A source holds back, deals and restricts calls exactly at its thresholds."""
 
-from collections import Counter
 from unittest.mock import MagicMock
 
 import pytest
 
-from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate
-from quarkparsec.shard.lanes.sums.leg import Call
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate, Stage
+from quarkparsec.shard.lanes.predictor import Predictor
+from quarkparsec.shard.lanes.sums.call import Call
 from quarkparsec.shard.lanes.sums.source import Source
+from quarkparsec.shard.txpool.debts import Debts
 from quarkparsec.wire.load import NO_GROUP, UNKNOWN_GROUP, LegPlan
 from quarkparsec.wire.sums import Fate
 from tests.runners.scene import Scene, recipient
@@ -21,7 +22,7 @@ def call_of(sender, fate=Fate.LATER, gas=50_000):
 
 
 def source_with(calls, calls_min=16):
-    work, caches = MagicMock(deferred={}), MagicMock(fallbacks={}, unstudied_gas={})
+    work, caches = MagicMock(deferred={}), MagicMock(misfits={}, unstudied_gas={}, debts=Debts())
     source = Source(work, MagicMock(shard_count=4), MagicMock(), caches, calls_min)
     source._calls = calls
     for call in calls:
@@ -42,8 +43,8 @@ def test_calls_are_held_back_from_the_least_number_on(count, left):
 def test_fewer_unknown_calls_than_that_stay_together(count, is_grouped):
     source = source_with([])
     source.offered = [Candidate(call_of(sender).transaction, 0, True) for sender in range(count)]
-    source._caches.predictor.match.return_value = None, False
-    source._work.draft.context.base_fee = source._lane_router.destination_of.return_value = 0
+    source._caches.predictor = Predictor()
+    source._work.draft.context.base_fee = 0
     source._form_groups()
     assert {call.group != UNKNOWN_GROUP for call in source._calls} == {is_grouped}
 
@@ -63,35 +64,28 @@ def test_only_a_light_call_may_overfill_a_leg(gas, spare_gas, taken):
     assert [*map(len, dealt.values())] == [taken, 3 - taken]
 
 
-def restricted(calls):
-    source = source_with(calls)
-    source._fall_back([call for call in calls if call.fate >= Fate.UNSETTLED])
-    return Counter(
-        "sender" if name[:20] != CONTRACT else "function" for name in source._caches.fallbacks
-    )
+@pytest.mark.parametrize("fate", [Fate.UNSETTLED, Fate.BARRED])
+@pytest.mark.parametrize(
+    ("failures", "successes", "is_misfit"),
+    [(1, 0, False), (2, 1, True), (5, 4, True), (5, 5, False)],
+)
+def test_a_function_is_a_misfit_if_most_of_several_calls_fail(
+    fate, failures, successes, is_misfit
+):
+    failed = [call_of(sender, fate) for sender in range(failures)]
+    source = source_with(failed + [call_of(50, Fate.EXECUTED)] * successes)
+    source._note_misfits(failed)
+    assert [*source._caches.misfits.values()] == [fate] * is_misfit
 
 
-@pytest.mark.parametrize(("failures", "successes"), [(2, 3), (3, 7)])
-def test_a_function_may_fail_once_and_once_more_for_every_four_successes(failures, successes):
-    calls = [call_of(sender, Fate.UNSETTLED) for sender in range(failures)]
-    calls += [call_of(50, Fate.EXECUTED)] * successes
-    assert restricted(calls) == {"function": 1}
-    assert restricted([*calls, calls[-1]]) == {"sender": failures}
-
-
-def test_a_sender_is_restricted_once_more_of_its_calls_wait_than_have_run():
-    done, waiting = call_of(1, Fate.EXECUTED), call_of(1)
-    assert not restricted([done, call_of(1, Fate.UNSETTLED)])
-    assert restricted([done, call_of(1, Fate.UNSETTLED), waiting]) == {"sender": 1}
-    assert not restricted([call_of(1, Fate.BARRED)])
-    assert restricted([call_of(1, Fate.BARRED), waiting]) == {"sender": 1}
-
-
-@pytest.mark.parametrize(("gas", "is_ranked"), [(HEAVY_GAS_MIN, True), (HEAVY_GAS_MIN - 1, False)])
-def test_only_a_heavy_call_that_does_not_settle_is_ranked(gas, is_ranked):
-    source = source_with([call_of(1, Fate.UNSETTLED, gas)])
-    source._fall_back(source._calls)
-    assert source._work.learn.called == is_ranked
+@pytest.mark.parametrize(
+    ("guessed_runs", "stage"),
+    [(1, Stage.ORDINARY), (2, Stage.RANKED), (7, Stage.RANKED), (8, Stage.NEEDS_TURN)],
+)
+def test_the_runs_on_guesses_of_an_unsettled_call_count_as_misses(guessed_runs, stage):
+    source = source_with([call := call_of(1, Fate.UNSETTLED)])
+    source._count_misses(call, guessed_runs)
+    assert source._work.deferred[call.transaction.sender][0].stage is stage
 
 
 @pytest.mark.parametrize(

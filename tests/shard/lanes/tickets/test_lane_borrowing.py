@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 from quarkparsec.broker.broker import TicketCounts, TicketEnding
+from quarkparsec.broker.causes import Rerun, TicketCause
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
 from quarkparsec.shard.candidate import MISSES_MAX, Candidate
 from quarkparsec.state.account import DELEGATION_PREFIX
@@ -115,7 +116,10 @@ def test_a_chain_of_calls_can_cross_all_shards() -> None:
     attempts = max(each.attempt for each in said(settled, TryLock))
     assert attempts > 1
     assert settled.blocks[ShardId(0)].tickets == TicketCounts(
-        {TicketEnding.EXECUTED: 1}, attempts - 1
+        {TicketEnding.EXECUTED: 1},
+        attempts - 1,
+        {Rerun.MISS: attempts},
+        {TicketCause.FEW_CALLS: 1},
     )
 
 

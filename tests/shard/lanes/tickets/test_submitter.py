@@ -58,7 +58,7 @@ def test_calls_of_a_full_factory_move_to_their_senders_shard_in_the_order_of_the
     calls = [sign(PEOPLE[0][0], nonce, contract_at(1), gas_limit=gas) for nonce, gas in limits]
     for call in calls:
         work.defer(shards.candidate(call))
-    caches.fallbacks[function_of(calls[0])] = Fate.BARRED
+    caches.misfits[function_of(calls[0])] = Fate.BARRED
     submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, caches)
     refused = (NotExecuted(0, Obstacle.OUT_OF_TIME),)
     for nonce, shard_id, gas_left, refusals in [

@@ -1,0 +1,91 @@
+"""A call in a leg of sums: its prediction, its runs so far, and its fate."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from quarkparsec.chain.transaction import Transaction
+from quarkparsec.runners.patterns.pattern import Pattern
+from quarkparsec.runners.patterns.word_runner import WordRun
+from quarkparsec.shard.txpool.debts import cost_ms
+from quarkparsec.state.word_table import MASKS
+from quarkparsec.wire.load import UNKNOWN_GROUP
+from quarkparsec.wire.sums import Fate
+
+
+class Call(Struct, gc=False):
+    """A call in a leg of sums, with its prediction and its last run."""
+
+    transaction: Transaction
+    gas: int
+    """The gas that the call will probably use."""
+    tip_class: int
+    group: int
+    pattern: Pattern | None = None
+    fate: Fate = Fate.LATER
+    promised: dict[bytes, int] | None = None
+    """The amounts that the call is predicted to add, by key, which are used while it is pending. None once it has
+    left the leg."""
+    run: WordRun | None = None
+    runs: int = 0
+    sure_runs: int = 0
+    """The runs that have used no guessed word."""
+    changes: int = 0
+    is_debtor: bool = False
+    spent_ms: float = 0
+    """The time of all runs, and of the late exchanges that the call has caused."""
+    has_guessed: bool = False
+    """Whether the last run has used a guessed word."""
+    has_changed: bool = False
+    """Whether the last run has added other amounts than the one before."""
+    was_barred: bool = False
+    """Whether the last run was barred. A guess may be to blame for that once."""
+    has_missed: bool = False
+    """Whether the call's pattern is missing, has lacked something, or may have another contract's conflict keys."""
+    took_ms: float = 0
+
+    @property
+    def is_stray(self) -> bool:
+        """Whether the call has conflict keys, but its source didn't know that and so didn't group it. It would have
+        to wait for each earlier leg.
+        """
+        return self.group == UNKNOWN_GROUP and bool(self.pattern and self.pattern.conflict_names)
+
+    @property
+    def has_succeeded(self) -> bool:
+        return bool(self.run and self.run.done and self.run.done.status)
+
+    @property
+    def outcome(self) -> tuple[Fate, int]:
+        """The call's fate for its source, with the gas used if it was executed, and otherwise its runs on guesses."""
+        done = self.run.done if self.run and self.fate is Fate.EXECUTED else None
+        return self.fate, done.gas_used if done else self.runs - self.sure_runs
+
+    @property
+    def cost_us(self) -> int:
+        """The time that the call has cost without paying; negative if its fee covers more."""
+        paid_ms = self.took_ms if self.fate is Fate.EXECUTED else None
+        return int(1_000 * cost_ms(self.spent_ms, paid_ms))
+
+    @property
+    def is_restless(self) -> bool:
+        """Whether the call's last run has found new keys or other amounts, and so needs another exchange."""
+        return self.has_guessed or self.has_changed
+
+    def is_as_promised(self, run: WordRun) -> bool:
+        """Return whether `run` has added the amounts that were predicted for the call, ignoring the sender's account,
+        which pays the fee.
+        """
+        promised, keys = self.promised or {}, run.added.keys() - {self.transaction.sender}
+        return all(promised.get(key, 0) & MASKS[len(key)] == run.added[key] for key in keys)
+
+    def note_run(self, run: WordRun, took_ms: float, *, is_sure: bool) -> None:
+        """Make `run` the call's last one. `is_sure`: it has used no guessed word."""
+        before, sender = self.run, self.transaction.sender
+        self.has_changed = bool(self.runs) and (
+            before is None
+            or any(key != sender for key, _ in before.added.items() ^ run.added.items())
+        )
+        self.run, self.runs, self.sure_runs = run, self.runs + 1, self.sure_runs + is_sure
+        self.took_ms, self.spent_ms = took_ms, self.spent_ms + took_ms
+        self.has_guessed, self.has_missed = not is_sure, self.has_missed or not is_sure
