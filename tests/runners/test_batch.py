@@ -39,14 +39,16 @@ def statement(dice):
         *[f"{slot} SLOAD", f"{word} {slot} SSTORE 0"] * 3,
         f"{word} GASPRICE 64 0 LOG2 ORIGIN",
         f"{slot} TLOAD {word} {slot} TSTORE",
-        f"{target} EXTCODESIZE",
+        dice.choice(
+            (f"{target} EXTCODESIZE", "SELFBALANCE", f"0x{dice.choice(CONTRACTS).hex()} BALANCE")
+        ),
         f"32 32 2 0 0 {target} {gas} CALL",
         f"32 32 1 0 {target} {gas} {dice.choice(('DELEGATECALL', 'STATICCALL'))}",
     ]
     rare = [
         "ORIGIN BALANCE",
         f"0 0 0 0 1 {target} 0 CALL",
-        f"{target} EXTCODEHASH",
+        f"{target} {dice.choice(('EXTCODEHASH', 'BALANCE'))}",
         "0 0 0 CREATE",
     ]
     chosen = dice.choice(rare if dice.random() < 0.03 else usual)
@@ -148,6 +150,57 @@ def compare_on_words(seed):
         expected = runs_on_words(seed)
     if found != expected:
         blame(f"a batch differs on words for seed {seed}")
+
+
+def compare_runs_ahead(seed):
+    """Each run ahead must be the plain interpreter's, if it has seen the same words. Returns how many were."""
+    scene, transactions, _ = block_of(seed)
+    runner = WordRunner(table := WordTable(scene.working.shard, StaleCopies(), {}), scene.block)
+    for account in CONTRACTS + USERS:
+        table.look_up(account), table.word(account)
+    ahead, count = {}, 0
+    for index, call in enumerate(transactions):
+        if index not in ahead:
+            before = table.words.copy()
+            ahead = dict(enumerate(runner.run_ahead(transactions[index:]), index))
+            assert before.items() <= table.words.items()
+        is_current = index in ahead and ahead[index].seen.items() <= table.words.items()
+        with plain():
+            run = runner.run(call)
+        if is_current and run.done:
+            early, count = ahead[index], count + 1
+            unseen = run.seen.keys() - early.seen.keys() - {call.to}
+            if (early.done, early.added, early.is_barred) != (
+                run.done,
+                run.added,
+                run.is_barred,
+            ) or unseen:
+                blame(f"a batch differs ahead for seed {seed}")
+    return count
+
+
+@pytest.mark.slow
+def test_random_calls_that_run_ahead_have_the_results_of_the_plain_interpreter():
+    with native():
+        assert sum(map(compare_runs_ahead, range(200))) > 1_000
+
+
+@pytest.mark.parametrize(
+    ("code", "count"),
+    [
+        ("SELFBALANCE", 2),
+        ("ADDRESS EXTCODEHASH", 2),
+        ("0 BLOCKHASH", 2),
+        ("CALLER BALANCE", 0),
+        ("9 BALANCE", 0),
+    ],
+)
+def test_a_batch_reads_the_balances_of_contracts_and_of_nobody_else(code, count):
+    _, batches, calls = scene_of_calls(code, 2)
+    batches.begin(10**6)
+    assert all(batches.add(call, KEY, is_call=True) for call in calls)
+    with native():
+        assert len(batches.run()) == count
 
 
 @pytest.mark.slow
@@ -268,7 +321,7 @@ def scene_of_calls(program, count):
 
 
 def test_a_function_that_batches_give_up_is_soon_left_out_of_them():
-    _, batches, (call,) = scene_of_calls("SELFBALANCE", 1)
+    _, batches, (call,) = scene_of_calls("ORIGIN BALANCE", 1)
     added = []
     for _ in range(4):
         batches.begin(10**6)

@@ -16,9 +16,9 @@ from collections.abc import Container
 from typing import Final
 
 from quarkparsec.replication.placement.backlog import LASTING_SHARE, SATURATED_CORES
-from quarkparsec.root.load.advice import PRESSED_CORES
 from quarkparsec.root.load.divisibility import PLAIN_GAIN, find_bottleneck
 from quarkparsec.root.load.fullness import FULL_SHARE
+from quarkparsec.root.load.gateways import PRESSED_CORES
 from quarkparsec.root.load.minute import BUCKET_MS, WINDOW_MS, LastMinute, Period
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import Address, Recipient, shard_of

@@ -17,7 +17,7 @@ from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.rules import ChainRules
 from quarkparsec.root.load.divisibility import LENDER_SLAVES, contract_name, find_bottleneck
 from quarkparsec.root.load.fullness import FULL_SHARE
-from quarkparsec.root.load.gateways import SPARE_CORES_MIN, Saturation
+from quarkparsec.root.load.gateways import PRESSED_CORES, SPARE_CORES_MIN, Saturation
 from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
 from quarkparsec.root.topology import Topology
 from quarkparsec.types import ShardId
@@ -32,9 +32,6 @@ BUSY_SHARE: Final = 0.35
 BORROWING_SHARE: Final = 0.1
 """From this share of time in execution on, the calls' overhead may saturate a slave. Its CPU use shows whether it
 does."""
-
-PRESSED_CORES: Final = 0.6
-"""A slave's process that uses this much of a core is busy."""
 
 STARVED_CORES: Final = 0.1
 """If no core is idle, a busy slave may get as little as this."""

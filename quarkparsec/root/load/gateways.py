@@ -14,8 +14,8 @@ from quarkparsec.wire.load import GatewayUse
 SATURATED_CORES: Final = 0.85
 """An event loop that uses this much of a core lets requests wait."""
 
-SQUEEZED_CORES: Final = 0.6
-"""If no core is idle, a saturated event loop may get as little as this, because it also waits for one."""
+PRESSED_CORES: Final = 0.6
+"""A process that uses this much of a core is busy. If no core is idle, even a saturated one may get no more."""
 
 SPARE_CORES_MIN: Final = 0.5
 """With fewer idle cores, a further process would mostly take its time from the others."""
@@ -43,7 +43,7 @@ class SaturatedGateways:
     def record_use(self, now_ms: int, process: str, use: GatewayUse, busiest_slave: float) -> None:
         """Record the last second of `process`, in which no slave used more cores than `busiest_slave`."""
         self._forget_old(now_ms)
-        least = SATURATED_CORES if use.idle >= SPARE_CORES_MIN else SQUEEZED_CORES
+        least = SATURATED_CORES if use.idle >= SPARE_CORES_MIN else PRESSED_CORES
         if use.loop >= least and busiest_slave < min(use.loop, SATURATED_CORES):
             self._seconds.append((now_ms, process, use))
 

@@ -153,6 +153,8 @@ class WordRunner:
                 done_of(result, call, terms.floor_gas, terms.tip),
                 result.accessed + shared,
             )
+            if call.sender in table.read:
+                read.append(call.sender)
             if call.to and call.to not in table.at_hand:
                 table.word(call.to)  # its owner must confirm the code
                 read.append(call.to)

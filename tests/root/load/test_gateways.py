@@ -2,7 +2,7 @@
 
 import pytest
 
-from quarkparsec.root.load.gateways import SATURATED_CORES, SATURATED_S_MIN, SQUEEZED_CORES
+from quarkparsec.root.load.gateways import PRESSED_CORES, SATURATED_CORES, SATURATED_S_MIN
 from quarkparsec.wire.load import GatewayUse, Limit
 from tests.root.load.scenes import Scene, calls
 
@@ -37,8 +37,8 @@ def test_a_saturated_gateway_is_named_with_its_remedy(tallies):
         (SATURATED_S_MIN - 1, [1], 0.5, 4, False),
         (10, [SATURATED_CORES - 0.01], 0.5, 4, False),
         (10, [1], SATURATED_CORES, 4, False),
-        (10, [SQUEEZED_CORES], 0.5, 0, True),
-        (10, [SQUEEZED_CORES - 0.01], 0.5, 0, False),
+        (10, [PRESSED_CORES], 0.5, 0, True),
+        (10, [PRESSED_CORES - 0.01], 0.5, 0, False),
         (10, [0.7], 0.8, 0, False),
         (10, [1, 0.1], 0.5, 4, False),
         (10, [1, 1, 0.1], 0.5, 4, True),

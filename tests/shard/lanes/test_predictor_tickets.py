@@ -15,7 +15,7 @@ from quarkparsec.runners import dispatch
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from quarkparsec.shard.lanes import predictor
 from quarkparsec.shard.lanes.caches import LaneCaches
-from quarkparsec.shard.lanes.in_shard import SCOUTS_MAX
+from quarkparsec.shard.lanes.predictor import SCOUTS_MAX
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
 from tests.runners.assembler import assemble

@@ -27,12 +27,12 @@ def noted(monkeypatch):
     return found
 
 
-@pytest.mark.parametrize("count", [4, 5])
-def test_four_unknown_calls_run_on_guesses(count, noted):
+@pytest.mark.parametrize("count", [8, 9])
+def test_eight_unknown_calls_run_on_guesses(count, noted):
     senders = [*USERS[0], *USERS[1], *USERS[2]][:count]
     intents = [(sender, robot((Do.LOAD, 1)), LIGHT) for sender in senders]
     assert SummingShards().play(*intents, plan=legs_at(0)).ways == "s" * count
-    assert sum(bool(gas) for passes, _, gas in noted if passes == noted[0][0]) == 4
+    assert sum(bool(gas) for passes, _, gas in noted if passes == noted[0][0]) == 8
 
 
 def test_a_call_leaves_with_its_fourth_change(noted, monkeypatch):
