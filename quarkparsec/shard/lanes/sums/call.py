@@ -63,9 +63,13 @@ class Call(Struct, gc=False):
 
     @property
     def cost_us(self) -> int:
-        """The time that the call has cost without paying; negative if its fee covers more."""
-        paid_ms = self.took_ms if self.fate is Fate.EXECUTED else None
-        return int(1_000 * cost_ms(self.spent_ms, paid_ms))
+        """The time that the call has cost without paying; negative if its fee covers more.
+
+        A call isn't charged if it has left its leg for a reason that says nothing about it.
+        """
+        if self.fate is Fate.EXECUTED:
+            return int(1_000 * cost_ms(self.spent_ms, self.took_ms))
+        return int(1_000 * self.spent_ms) if self.fate >= Fate.UNSETTLED else 0
 
     @property
     def is_restless(self) -> bool:

@@ -35,6 +35,10 @@ class RunsAhead:
         self.wasted += len(self._runs)
         self._runs, self._used = {}, 0
 
+    def has(self, call: Transaction) -> bool:
+        """Return whether `call` has been run ahead, so that its time is spent already."""
+        return call.hash in self._runs
+
     def run(
         self, call: Transaction, next_calls: Callable[[], Iterator[Transaction]]
     ) -> tuple[WordRun, float]:
