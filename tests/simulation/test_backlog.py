@@ -106,7 +106,7 @@ def test_a_master_that_gives_turns_without_a_pause_is_found(monkeypatch):
     [
         ("pairs", Patch(Study, "_is_conflict_key", lambda *_: False)),
         ("spread counter", Patch(Study, "_is_conflict_key", lambda *_: True)),
-        ("spread counter", Patch(Pattern, "promise", lambda *_, **__: {})),
+        ("spread counter", Patch(Pattern, "promise", lambda _, calls, __: [{} for _ in calls])),
     ],
     ids=[
         "knows no conflict key",

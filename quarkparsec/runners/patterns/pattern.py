@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
+from operator import add
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.transaction import Transaction
@@ -73,17 +74,32 @@ class Pattern:
         """Whether the pattern has named all keys of nearly all recent calls. If not, a run finds them."""
         self._adopt(uses)
 
-    def promise(self, call: Transaction, table: WordTable, *, reads: bool) -> dict[bytes, int]:
-        """Predict the keys that `call` uses, each with the amount that it adds; 0 if it only reads. That includes the
-        contracts whose code this shard lacks. Keys that depend on stored words are included only with `reads`."""
-        values, promised = self._values(call, table), dict[bytes, int]()
-        callees, uses = (self.callees, self.uses) if reads else self._direct
-        for number in callees:
-            if (callee := values[number]) not in table.at_hand:
-                table.look_up(Recipient(callee))
-                if callee not in table.at_hand:
-                    promised[callee] = 0
+    def promise(self, calls: Sequence[Transaction], table: WordTable) -> list[dict[bytes, int]]:
+        """Predict the keys that each of `calls` uses, each with the amount that it adds; 0 if it only reads.
+
+        That includes the contracts whose code this shard lacks, but no key that depends on a stored word.
+        """
+        columns, (callees, uses) = self.formulas.columns(calls), self._direct
+        promises = [dict[bytes, int]() for _ in calls]
+        for column in map(columns.__getitem__, callees):
+            if lacking := _lacking({*column}, table):
+                for promised, callee in zip(promises, column, strict=True):
+                    promised.update({callee: 0} if callee in lacking else ())
         for account, slot, amount, _ in uses:
+            keys = map(add, columns[account], columns[slot])
+            if amount is None:
+                for promised, key in zip(promises, keys, strict=True):
+                    promised.setdefault(key, 0)
+                continue
+            for promised, key, call in zip(promises, keys, calls, strict=True):
+                promised[key] = promised.get(key, 0) + amount.of(call)
+        return promises
+
+    def promise_on_words(self, call: Transaction, table: WordTable) -> dict[bytes, int]:
+        """Predict as `promise` does for one `call`, but with the keys that follow from the words in `table`."""
+        values = self._values(call, table)
+        promised = dict.fromkeys(_lacking([values[number] for number in self.callees], table), 0)
+        for account, slot, amount, _ in self.uses:
             key = values[account] + values[slot]
             promised[key] = promised.get(key, 0) + (amount.of(call) if amount else 0)
         return promised
@@ -190,3 +206,11 @@ class Pattern:
             if not any(fewer <= inputs for fewer in names):
                 names[inputs] = [use.account, *sorted(formulas.inputs(use.slot))]
         self.conflict_names = [*names.values()]
+
+
+def _lacking(callees: Iterable[bytes], table: WordTable) -> set[bytes]:
+    """Return those of `callees` whose code the shard of `table` lacks."""
+    unknown = {*callees} - table.at_hand
+    for callee in unknown:
+        table.look_up(Recipient(callee))
+    return unknown - table.at_hand

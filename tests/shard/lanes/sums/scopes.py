@@ -73,8 +73,12 @@ class Scope:
         for call in MENU.values():
             self._shards.play(*[(each, call) for each in SENDERS])
         if guess in PROMISES:
-            promise, falsify = Pattern.promise, PROMISES[guess]
-            monkeypatch.setattr(Pattern, "promise", lambda *a, **k: falsify(promise(*a, **k)))
+            promise, on_words, falsify = Pattern.promise, Pattern.promise_on_words, PROMISES[guess]
+            monkeypatch.setattr(Pattern, "promise", lambda *a: [*map(falsify, promise(*a))])
+            monkeypatch.setattr(Pattern, "promise_on_words", lambda *a: falsify(on_words(*a)))
+            monkeypatch.setattr(
+                Pattern, "judge", lambda *_: None
+            )  # or wrong promises would soon end
         if guess in LIMITS:
             monkeypatch.setattr(lane, "OPEN_EXCHANGES", LIMITS[guess][0])
             monkeypatch.setattr(lane, "EXCHANGES_MAX", LIMITS[guess][1])
