@@ -332,6 +332,12 @@ SINGLE_QUERIES_MAX: Final = 8
 For so few, a reconnaissance run wouldn't pay off.
 """
 
+CALL_PAGE_SLOTS: Final = 32
+"""The words that a call reads ahead with each link of a long chain in another shard.
+
+They cost it half as much again as the query alone, so a walk that they don't help loses little.
+"""
+
 RECONNAISSANCE_RUNS_MAX: Final = 8
 """Reconnaissance runs of one call, which use placeholders for missing state.
 

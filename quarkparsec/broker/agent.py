@@ -27,7 +27,7 @@ from typing import Any, ClassVar, Final
 
 from quarkparsec.types import ShardId
 from quarkparsec.wire import lanes
-from quarkparsec.wire.borrowing import EntryCopy
+from quarkparsec.wire.borrowing import EntryCopy, Page
 from quarkparsec.wire.lanes import CallWrites, Needs, Outgoing
 
 
@@ -91,13 +91,18 @@ class Agent:
         self._now_ms, self._next_locks = now_ms, locks
         return self._roll_back(self.locks.keys() - locks.keys())
 
-    def fetch(self, now_ms: int, needs: Mapping[ShardId, Needs]) -> list[Outgoing]:
-        """Request copies of the state in `needs`, in mid-execution, from shards that this ticket has locked whole."""
+    def fetch(
+        self, now_ms: int, needs: Mapping[ShardId, Needs], pages: Mapping[ShardId, Page]
+    ) -> list[Outgoing]:
+        """Request copies of the state in `needs` and `pages`, in mid-execution, from shards that this ticket has
+        locked whole."""
         self._now_ms, self.copies = now_ms, {}
         self._fetches += 1
         asked = {
-            shard: lanes.Fetch(self.ticket, self.attempt, self._fetches, needs[shard])
-            for shard in needs
+            shard: lanes.Fetch(
+                self.ticket, self.attempt, self._fetches, needs.get(shard, ()), pages.get(shard)
+            )
+            for shard in (*needs, *pages)
         }
         return self._await(AgentStage.FETCHING, asked)
 

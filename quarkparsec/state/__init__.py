@@ -13,6 +13,7 @@ readers/          find accounts, words and codes for the journal, wherever those
 working_state     a journal with its readers, and what comes from other shards
 copies            what a run learns from a lent entry, and what goes back
 missing           what the running transaction needs of other shards
+paging            read-ahead for runs that ask other shards for one slot after another
 sealing           from an epoch's changes to the new root and the rows to write
 shard_state       the committed state, and how an epoch becomes part of it
 

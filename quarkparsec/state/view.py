@@ -19,6 +19,7 @@ from quarkparsec.state.history import (
     earlier_values,
     value_as_of,
 )
+from quarkparsec.state.paging import scan_page
 from quarkparsec.state.place import Place
 from quarkparsec.state.readers.shard import StateSource
 from quarkparsec.state.stored import (
@@ -34,6 +35,7 @@ from quarkparsec.state.tables import ACCOUNT, STORAGE, account_key, code_key, st
 from quarkparsec.state.visibility import seen_in
 from quarkparsec.state.well_known_parts import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Epoch, Hash32, Recipient, ShardKey, Slot, home_key
+from quarkparsec.wire.borrowing import Page
 
 
 class ShardView(StateSource, Protocol):
@@ -127,6 +129,14 @@ class StateView:
         if recipient in self._joined:
             raise _not_joined(recipient)
         return decode_word(self.stored(storage_key(recipient, slot)))
+
+    def page_words(self, page: Page) -> dict[bytes, int]:
+        """Return the words of `page`, by recipient ‖ slot, in that order. Those that have been deleted since this
+        state are missing."""
+        words = scan_page(self._snapshot, page)
+        if self._is_head and not self._amended:
+            return words
+        return {key: decode_word(self.stored(STORAGE + key)) for key in words}
 
     def own_words(self, holders: bytes) -> dict[Slot, bytes]:
         """Return all storage words of this shard's accounts whose addresses start with `holders`: one contract, or

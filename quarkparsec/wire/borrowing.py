@@ -29,6 +29,9 @@ SLOT_KEY_BYTES: Final = RECIPIENT_BYTES + 32
 WHOLE_SHARD_KEY: Final = b"all entries of the shard"
 """The key that stands for the whole shard. Its length is that of no other key."""
 
+PAGE_SLOTS_MAX: Final = 256
+"""The most words in a `Page`. Reading this many takes about as long as a round trip."""
+
 RecipientField = Annotated[Recipient, Meta(min_length=RECIPIENT_BYTES, max_length=RECIPIENT_BYTES)]
 SlotField = Annotated[Slot, Meta(min_length=32, max_length=32)]
 WordField = Annotated[bytes, Meta(max_length=32)]
@@ -61,6 +64,16 @@ class EntryCopy(Struct, frozen=True, array_like=True):
     slots: tuple[tuple[SlotField, WordField], ...] = ()
     code: bytes = b""
     """The code, only if it was asked for, or is new."""
+
+
+class Page(Struct, frozen=True, array_like=True):
+    """A request for stored words that a run hasn't reached yet (`state.paging`)."""
+
+    prefix: Annotated[bytes, Meta(min_length=RECIPIENT_BYTES - 1, max_length=RECIPIENT_BYTES)]
+    """An account's address, or what the addresses of a spread contract's partitions begin with."""
+    after: Annotated[bytes, Meta(max_length=SLOT_KEY_BYTES)]
+    """The recipient ‖ slot at which the last page has ended; b"" for the first."""
+    count: Annotated[int, Meta(ge=1, le=PAGE_SLOTS_MAX)]
 
 
 class RowCredit(Struct, frozen=True, order=True, array_like=True):

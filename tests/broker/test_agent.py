@@ -87,7 +87,7 @@ class Led:
             elif before is AgentStage.PREPARING:
                 self.hear_all((lanes.Prepared, 3))
             elif before is AgentStage.EXECUTING and stage is AgentStage.FETCHING:
-                self.said = agent.fetch(0, agent.locks)
+                self.said = agent.fetch(0, agent.locks, {})
             elif before is AgentStage.EXECUTING:
                 self.said = agent.commit(0, 4, dict.fromkeys(agent.locks, ()))
             else:

@@ -67,9 +67,9 @@ def requesting(key: int) -> dict[str, Any]:
     return {"listed": (PLACEMENT,), "slots": (key.to_bytes(32, "big"),)}
 
 
-def no_slots(*_: object) -> list[Slot]:
+def no_slots(*_: object) -> dict[bytes, int]:
     """For a shard that sends no pages."""
-    return []
+    return {}
 
 
 def home_of(recipient: Recipient) -> ShardId:

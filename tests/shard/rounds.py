@@ -287,7 +287,7 @@ class RoundHarness:
         caches.begin_block(self.epoch)
         source = Source(work, router, time, caches, sums_from)
         order = CandidateOrder(source.hold_back(pool), None)
-        parts = work, router, order, source, Tickets(0, 1, 0), time, caches, state.slots_after
+        parts = work, router, order, source, Tickets(0, 1, 0), time, caches, state.page_words
         opened = OpenRound(ROUND, opening, *parts, [], set())
         run_first(state, opened, STOPPED)
         return opened
@@ -303,7 +303,7 @@ class RoundHarness:
             ticket_lane_ms(opened.caches.round_trips.longest_ms(0), deadline_ms),
             opened.time,
             opened.caches,
-            opened.slots_after,
+            opened.page_words,
         )
         return SumLane(opened, self.plans[shard_id], tickets) if self.plans else tickets
 

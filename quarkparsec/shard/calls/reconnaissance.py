@@ -6,7 +6,8 @@ missing row. Then all those rows are fetched in bulk. The next pass finds the re
 
 Only a run that has seen no placeholder produces a result, so reconnaissance changes none. The number of passes, their
 time and the rows that they fetch are limited. Afterwards the call runs with its full time limit, and requests the
-remaining rows one by one. So a chain of dependent reads costs one query for each link, and a fixed number of runs.
+remaining rows one by one. So a chain of dependent reads costs a fixed number of runs, and one query for each link
+that no page has brought (`state.paging`).
 
 A client often repeats a heavy call for each block. So the rows that its last call of the same function has read are
 fetched in bulk at the start. Within one block, its calls of a contract share a reader.

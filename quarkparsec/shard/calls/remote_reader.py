@@ -10,9 +10,10 @@ query counts towards that share, too (`forwarding_cost_ms`). So a call can't kee
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from typing import Any, Final
 
-from quarkparsec.errors import InvariantBroken, PrunedHistory, answer_of
+from quarkparsec.errors import InvalidInput, InvariantBroken, PrunedHistory, answer_of
 from quarkparsec.limits import (
     ANSWERED_BYTES_PER_MS,
     QUERY_BYTES_PER_MS,
@@ -31,12 +32,16 @@ from quarkparsec.shard.calls.messages import (
     Value,
 )
 from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
+from quarkparsec.shard.queries.accounts import LendMany
 from quarkparsec.shard.queries.query import Query, Result
-from quarkparsec.shard.queries.table import encode_query, read_response
+from quarkparsec.shard.queries.table import decode_query, encode_query, read_response
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
 from quarkparsec.types import shard_of
 from quarkparsec.wire.copies import ReadRootHashes, RootHashes
 from quarkparsec.wire.queries import QueryRequest, Response
+
+_NAMED_SLOT_BYTES: Final = 34
+"""The length of a slot in an encoded query."""
 
 AskSlave = Callable[[SandboxRead], object]
 """Sends a request to the slave that has the database open, and returns its response."""
@@ -106,9 +111,18 @@ def request_for(query: Query[Any, Any], shard_count: int) -> QueryRequest:
 
 def forwarding_cost_ms(query: ForwardedQuery, answer: object) -> float:
     """Estimate the slaves' time, in milliseconds, that forwarding `query` and its `answer` has taken."""
-    asked_bytes = len(query.query) if isinstance(query, QueryRequest) else 0
+    asked_bytes = len(query.query) + _paged_bytes(query) if isinstance(query, QueryRequest) else 0
     answered_bytes = len(answer.value) if isinstance(answer, Response) else 0
     return max(
         REMOTE_QUERY_COST_MS,
         asked_bytes / QUERY_BYTES_PER_MS + answered_bytes / ANSWERED_BYTES_PER_MS,
     )
+
+
+def _paged_bytes(request: QueryRequest) -> int:
+    """Return how much longer `request` would be if it named each word of its page, which costs a shard as much."""
+    with suppress(InvalidInput):  # the shard refuses such a query
+        query = decode_query(request.query)
+        if isinstance(query, LendMany) and query.page is not None:
+            return query.page.count * _NAMED_SLOT_BYTES
+    return 0

@@ -7,6 +7,8 @@ which it was read. So nothing is ever invalidated.
 Within `deferring_reads` (used by `reconnaissance`), a row that isn't kept gets an empty placeholder, and is recorded
 as missing. At the end, the missing rows are fetched in bulk from each shard. Only real responses are kept, so a wrong
 guess changes no result.
+
+Otherwise each missing row takes a query, and a long series of them gets pages of further words (`state.paging`).
 """
 
 from __future__ import annotations
@@ -17,12 +19,14 @@ from contextlib import contextmanager, suppress
 from typing import Any, Final, Protocol
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
-from quarkparsec.errors import Elsewhere, QuarkparsecError
+from quarkparsec.errors import Elsewhere, InvalidInput, QuarkparsecError
 from quarkparsec.limits import (
+    CALL_PAGE_SLOTS,
     CODE_CACHE_MAX,
     KNOWN_ROWS_MAX,
     LENT_AT_ONCE_MAX,
     PREFETCHED_CODE_BYTES_MAX,
+    PREFETCHED_ENTRIES_MAX,
 )
 from quarkparsec.primitives.cache import Cache
 from quarkparsec.primitives.store import Reader
@@ -38,6 +42,7 @@ from quarkparsec.shard.queries.accounts import (
 from quarkparsec.shard.queries.query import Query, Result
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.copies import account_of
+from quarkparsec.state.paging import Pager
 from quarkparsec.state.place import Place
 from quarkparsec.state.spreading import part_of
 from quarkparsec.state.tables import ACCOUNT, STORAGE
@@ -150,6 +155,9 @@ class StateReader:
         """The rows that this query has read, with the shard keys under which to request them."""
         self.plain_calls: tuple[BlockContext, WorkingState] | None = None
         """The block and the state of free calls without overrides. They keep words in the interpreter."""
+        self._pager: Final = Pager(CALL_PAGE_SLOTS)
+        self._paged: Final[dict[Row, int]] = {}
+        """The words that were read ahead, and not used yet. They would push useful rows out of `kept`."""
         self._block: Final = self.epoch, shard_count
         self._storage_roots: Final[dict[bytes, Hash32]] = {}
         """By the prefix of their words, the true roots of the contracts that have been read."""
@@ -160,7 +168,8 @@ class StateReader:
 
     @property
     def is_small(self) -> bool:
-        return len(self.rows) <= _REUSED_ROWS_MAX and self._code_bytes <= _REUSED_CODE_BYTES_MAX
+        rows = len(self.rows) + len(self._paged)
+        return rows <= _REUSED_ROWS_MAX and self._code_bytes <= _REUSED_CODE_BYTES_MAX
 
     def before(self) -> StateReader:
         """Return a reader of the state before this reader's epoch."""
@@ -198,23 +207,28 @@ class StateReader:
             self._fetch_entries(shard_id, wanted)
         return [self.entry(recipient, key) for recipient in recipients]
 
-    def word(self, recipient: Recipient, key: ShardKey, slot: Slot) -> int:
+    def word(
+        self, recipient: Recipient, key: ShardKey, slot: Slot, *, is_partition: bool = False
+    ) -> int:
         """Return the word in `slot` of `recipient`, which lives under the shard key `key`."""
         row = key % self._shard_count, STORAGE + recipient + slot
         if row not in self.rows and not self._load_kept(row, key):
-            if self._try_defer(row, key):
+            if row in self._paged:
+                self._store(row, self._paged.pop(row))
+            elif self._try_defer(row, key):
                 return 0
-            if row[0] == self.place.shard_id:
+            elif row[0] == self.place.shard_id:
                 self._store(row, self.view.storage(recipient, slot))
             else:
-                self._store_copy(row[0], self.ask(Lend(recipient, key, self.epoch, (slot,))))
+                lend = Lend(recipient, key, self.epoch, (slot,))
+                self._store_copy(row[0], self._ask_with_page(row[0], lend, is_partition))
         word: int = self.rows[row]
         return word
 
     def spread_word(self, contract: Recipient, slot: Slot) -> int:
         """Return the word in `slot` of the spread `contract`, from the storage partition that holds it."""
         partition = part_of(contract, slot)
-        return self.word(partition, home_key(partition), slot)
+        return self.word(partition, home_key(partition), slot, is_partition=True)
 
     def root_hash(self, number: int) -> Hash32 | None:
         """Return the hash of the committed root block `number`."""
@@ -260,6 +274,27 @@ class StateReader:
         finally:
             self._should_defer = None
             self.missing.clear()
+
+    def _ask_with_page(self, shard_id: ShardId, lend: Lend, is_partition: bool) -> EntryCopy:
+        """Return the copy for `lend`, which names one word in `shard_id`, and keep a page of others if one is due.
+
+        Reconnaissance gets none, because it finds independent reads more cheaply.
+        """
+        if self._should_defer is not None or len(self._paged) >= PREFETCHED_ENTRIES_MAX:
+            return self.ask(lend)
+        pages = self._pager.next_pages(lend.recipient, [shard_id], is_partition=is_partition)
+        if (page := pages.get(shard_id)) is None:
+            return self.ask(lend)
+        try:
+            asked, *copies = self.ask(LendMany(shard_id, [lend], page))
+        except InvalidInput:  # a shard of an earlier release
+            asked, copies = self.ask(lend), []
+        self._pager.received(shard_id, page, copies)
+        for copy in copies:
+            prefix = STORAGE + copy.recipient
+            for slot, word in copy.slots:
+                self._paged[shard_id, prefix + slot] = int.from_bytes(word)
+        return asked
 
     def _fetch(self, rows: Mapping[Row, ShardKey], *, with_code: bool) -> None:
         """Prefetch `rows`, with as few queries to each shard as its limits allow. Errors are ignored."""

@@ -22,6 +22,7 @@ from quarkparsec.shard.queries.query import (
 )
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.state.account import Account, Spread
+from quarkparsec.state.paging import lend_page
 from quarkparsec.state.proof import Proof
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.state.view import ShardView, StateView
@@ -36,7 +37,7 @@ from quarkparsec.types import (
     ShardKey,
     Slot,
 )
-from quarkparsec.wire.borrowing import EntryCopy
+from quarkparsec.wire.borrowing import EntryCopy, Page
 
 PROOF_LIGHT_SLOTS_MAX: Final = 32
 """The most slots that are proved without a worker thread. They take about a millisecond."""
@@ -219,13 +220,16 @@ class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
     """Answer several `Lend`s of one shard: at least the first, and more until the code reaches its size limit."""
 
     wanted: list[Lend]
+    page: Page | None = None
+    """Words of the same epoch, whose copies follow if all of `wanted` are answered. Release 0.11.0 ignores it."""
 
     @property
     def since(self) -> Epoch:
         return max((lend.epoch for lend in self.wanted), default=Epoch(0))
 
     def handle(self, shard: Shard) -> list[EntryCopy]:
-        if sum(len(lend.slots) or 1 for lend in self.wanted) > LENT_AT_ONCE_MAX:
+        paged = self.page.count if self.page else 0
+        if paged + sum(len(lend.slots) or 1 for lend in self.wanted) > LENT_AT_ONCE_MAX:
             raise Rejected(f"a shard lends at most {LENT_AT_ONCE_MAX} entries at once")
         views = {epoch: shard.view(epoch) for epoch in {lend.epoch for lend in self.wanted}}
         copies: list[EntryCopy] = []
@@ -234,7 +238,10 @@ class LendMany(ShardQuery[list[EntryCopy], list[EntryCopy]], frozen=True):
             copies.append(lend.lent_by(views[lend.epoch]))
             code_bytes += len(copies[-1].code)
             if code_bytes >= LENT_CODE_BYTES_MAX:
-                break
+                return copies
+        if self.page is not None:
+            view = views.get(self.since) or shard.view(self.since)
+            copies += lend_page(ShardReader(view, view.place), view.page_words(self.page))
         return copies
 
     def read(self, sent: list[EntryCopy]) -> list[EntryCopy]:

@@ -7,19 +7,23 @@ from functools import partial
 from typing import Any, Final
 
 import pytest
+from msgspec.structs import replace
 
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.limits import (
+    CALL_PAGE_SLOTS,
     LENT_AT_ONCE_MAX,
     RECONNAISSANCE_RUNS_MAX,
     SINGLE_QUERIES_MAX,
 )
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.shard.calls import dispatch, reconnaissance, state_reader, tracing
+from quarkparsec.shard.calls.remote_reader import forwarding_cost_ms, request_for
 from quarkparsec.shard.queries import accounts
 from quarkparsec.shard.queries.accounts import Lend, LendMany
 from quarkparsec.shard.queries.table import decode_query
 from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey, Slot
+from quarkparsec.wire.borrowing import Page
 from quarkparsec.wire.overrides import NO_OVERRIDES
 from quarkparsec.wire.queries import (
     BlockEnvironment,
@@ -60,7 +64,7 @@ def chain(length: int) -> str:
 class Cluster(ClusterInMemory):
     """Runs a program of `FAR` in shard 0."""
 
-    def __init__(self, program: str, shard_count: int = 4) -> None:
+    def __init__(self, program: str, shard_count: int = 4, **fields: Any) -> None:
         alloc: dict[Recipient, dict[str, Any]] = {
             Recipient((FIRST + number).to_bytes(20)): {"balance": "0x1", "code": f"0x{number:04x}"}
             for number in range(1, ACCOUNTS + 1)
@@ -68,6 +72,7 @@ class Cluster(ClusterInMemory):
         alloc[FAR] = {
             "code": "0x" + assemble(f"{program} {returning(1)}").hex(),
             "storage": {hex(slot): hex(slot + 1) for slot in range(1, WORDS + 1)},
+            **fields,
         }
         genesis = genesis_with(alloc, shard_count)
         super().__init__(genesis, first_stores(genesis))
@@ -151,6 +156,36 @@ def test_a_chain_of_reads_takes_a_fixed_number_of_runs(monkeypatch: pytest.Monke
     assert cluster.asked <= WORDS + 1
 
 
+@pytest.mark.parametrize("kind", [ReadOnlyCall, EstimateGas])
+@pytest.mark.parametrize("fields", [{}, {"spread": True}], ids=["plain", "spread"])
+def test_a_long_chain_of_reads_gets_pages(kind: Any, fields: dict[str, Any]) -> None:
+    cluster = Cluster(chain(WORDS), **fields)
+    assert cluster.answer(kind) == Cluster(chain(WORDS), shard_count=1).answer(kind)
+    assert cluster.asked < WORDS / 4
+
+
+def test_pages_end_once_a_call_holds_too_many_unused_words(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """The first page has slots that reconnaissance has passed."""
+    pages = spy(monkeypatch, accounts, "lend_page")
+    for room, count in (CALL_PAGE_SLOTS, 1), (CALL_PAGE_SLOTS + 1, 2):
+        pages.clear()
+        monkeypatch.setattr(state_reader, "PREFETCHED_ENTRIES_MAX", room)
+        assert Cluster(chain(200)).number() == 201
+        assert len(pages) == count
+
+
+def test_a_page_costs_a_call_as_much_as_naming_its_words() -> None:
+    lend, page = Lend(FAR, ShardKey(1), Epoch(0)), Page(FAR, b"", 200)
+    named = LendMany(ShardId(1), [replace(lend, slots=(Slot(bytes(32)),) * page.count)])
+    costs = [
+        forwarding_cost_ms(request_for(query, 4), None)
+        for query in (named, LendMany(ShardId(1), [lend], page))
+    ]
+    assert costs[0] <= costs[1] < 1.01 * costs[0]
+
+
 def test_a_trace_is_recorded_once(monkeypatch: pytest.MonkeyPatch) -> None:
     tracers = spy(monkeypatch, tracing, "tracer_for")
     Cluster(summing("SLOAD", 100)).answer(TraceCall)
@@ -223,3 +258,10 @@ def test_a_shard_refuses_to_lend_too_much_at_once() -> None:
     lend = Lend(FAR, ShardKey(1), Epoch(0), (Slot(bytes(32)),) * (LENT_AT_ONCE_MAX + 1))
     with pytest.raises(Rejected, match="at once"):
         Cluster("0").ask(LendMany(ShardId(1), [lend]))
+
+
+def test_a_page_counts_towards_what_a_shard_lends_at_once() -> None:
+    lend = Lend(FAR, ShardKey(1), Epoch(0), (Slot(bytes(32)),) * (LENT_AT_ONCE_MAX - 1))
+    assert len(Cluster("0").ask(LendMany(ShardId(1), [lend], Page(FAR, b"", 1)))) == 2
+    with pytest.raises(Rejected, match="at once"):
+        Cluster("0").ask(LendMany(ShardId(1), [lend], Page(FAR, b"", 2)))

@@ -23,7 +23,8 @@ runs, never its result:
    shard has last seen of it, and so finds nearly everything at once. That is a *miss*: the run is undone, and the
    next batch locks what it has found.
 3. *Lock escalation* (`escalation`), in a later epoch, after too many misses (`shard.candidate`). It locks all shards,
-   so nothing changes while `escalated_run` fetches what is lacking: all at once, key by key, or in pages (`paging`).
+   so nothing changes while `escalated_run` fetches what is lacking: all at once, key by key, or in pages
+   (`state.paging`).
 
 The parts share four records: the `Task` of a transaction, the block's `draft`, the round's `worklist`, and the
 shard's `caches`, which alone outlast the round. Everything else passes between them as arguments and results.

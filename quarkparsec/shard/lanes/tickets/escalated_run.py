@@ -6,8 +6,8 @@ run again. Nothing changes during an escalation, so scouting finds all reads tha
 many they are. Waiting is better for a chain of reads, where scouting finds only the next link.
 
 So a transaction scouts first, and again for as long as each next run really uses the keys that were found. Otherwise
-it waits for some keys before it scouts again, and for more each time. The lenders add pages of storage to a long
-series of fetches (`paging`).
+it waits for some keys before it scouts again, and for more each time. With a long series of fetches from one
+contract, it also asks for pages of its storage (`state.paging`), and for a spread contract from all shards at once.
 
 All shards wait for an escalation, so it is short. Only its first transaction gets more than that time: a fixed number
 of fetches and of scouting runs, which are the same on any host.
@@ -15,7 +15,7 @@ of fetches and of scouting runs, which are the same on any host.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence, Set
+from collections.abc import Callable, Container, Mapping, Sequence, Set
 from typing import Final
 
 from quarkparsec.shard.lanes.lane_router import LaneRouter
@@ -24,7 +24,9 @@ from quarkparsec.shard.lanes.tickets.fetching_loan import Copies, FetchingLoan
 from quarkparsec.shard.lanes.tickets.loan import Wanted
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.state.missing import Missing
+from quarkparsec.state.paging import Pager
 from quarkparsec.types import Recipient, ShardId
+from quarkparsec.wire.borrowing import PAGE_SLOTS_MAX, Page, is_slot
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
 
 FETCHES: Final = 128
@@ -96,16 +98,20 @@ class EscalatedRun:
         decider: Decider,
         lane_router: LaneRouter,
         missing: Missing,
-        fetcher: Callable[[Mapping[ShardId, Needs]], Copies],
+        spread_slots: Container[bytes],
+        fetcher: Callable[[Mapping[ShardId, Needs], Mapping[ShardId, Page]], Copies],
         turn_ms: int,
     ) -> None:
-        """`missing` is the draft's record of missing keys. `fetcher` blocks until the copies have arrived. `turn_ms`:
-        for how long all transactions may fetch; only the first may continue after that.
+        """`missing` is the draft's record of missing keys, and `spread_slots` that of the keys in storage partitions
+        that a run has asked for. `fetcher` blocks until the copies have arrived. `turn_ms`: for how long all
+        transactions may fetch; only the first may continue after that.
         """
         self._decider: Final = decider
         self._lane_router: Final = lane_router
         self._missing: Final = missing
+        self._spread_slots: Final = spread_slots
         self._fetcher: Final = fetcher
+        self._pager: Final = Pager(PAGE_SLOTS_MAX)
         self._budget_ms: Final = turn_ms
         self.loan: Final = FetchingLoan(lane_router, self._wait_for)
         self.wounds: Final[list[Outgoing]] = []
@@ -185,7 +191,7 @@ class EscalatedRun:
         """Fetch all keys in `wanted` in one round trip, and add them to the loan. Call this between two runs."""
         if needs := wanted.by_shard():
             self._fetches += 1
-            self.loan.extend(needs, self._fetcher(needs))
+            self.loan.extend(needs, self._fetcher(needs, {}))
 
     def _wait_for(self, needs: Mapping[ShardId, Needs]) -> Copies | None:
         """Fetch `needs` for the running transaction, and return the copies. Return None if it must continue with
@@ -200,9 +206,26 @@ class EscalatedRun:
             self._missing.is_limited = False
         else:
             self._fetches += 1
-            return self._fetcher(needs)
+            return self._fetch_with_pages(needs)
         self._used = list(self.loan.taken)
         return None
+
+    def _fetch_with_pages(self, needs: Mapping[ShardId, Needs]) -> Copies:
+        """Fetch `needs`, the keys of one account, and return its copy. If they end with a slot, add the pages that
+        are due to the loan.
+        """
+        ((lender, (*_, last)),), router = needs.items(), self._lane_router
+        if not is_slot(last.key):
+            return self._fetcher(needs, {})
+        is_partition = last.key in self._spread_slots
+        lenders = filter(router.is_other, sorted(router.present)) if is_partition else [lender]
+        pages = self._pager.next_pages(last.recipient, lenders, is_partition=is_partition)
+        copies = {shard: [*some] for shard, some in self._fetcher(needs, pages).items()}
+        asked = copies[lender].pop(0)
+        for shard, page in pages.items():
+            self._pager.received(shard, page, copies[shard])
+            self.loan.add_page(shard, copies[shard])
+        return {lender: [asked]}
 
     def _fetches_left(self) -> int:
         """Return how many more fetches the running transaction may make. Once the time is up, only the escalation's

@@ -36,7 +36,7 @@ from quarkparsec.shard.lanes.tickets.fetching_loan import Copies
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.worklist import Worklist
 from quarkparsec.types import LockType, ShardId, ShardKey
-from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need
+from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, Page
 from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Submit, SubmitResponse
 
 _EVERYTHING: Final = (Need(WHOLE_SHARD_KEY, ShardKey(0), LockType.WRITE),)
@@ -130,27 +130,33 @@ class LockEscalation:
             self._draft.release_kept_gas()
             self._locks.skip_to(agent.position)
             missing = self._draft.state.borrowed.missing
+            spread_slots = self._draft.journal.contracts.spread_slots
             run = EscalatedRun(
-                self._decider, self._lane_router, missing, _suspend_for_copies, self._budget_ms
+                self._decider,
+                self._lane_router,
+                missing,
+                spread_slots,
+                _suspend_for_copies,
+                self._budget_ms,
             )
             self._began_ms, self._running = now_ms, (run, greenlet(run.run))
-            needs = self._running[1].switch(self._tasks, agent.ticket)
+            asked = self._running[1].switch(self._tasks, agent.ticket)
         else:
             run, coroutine = self._running
             run.took_ms = now_ms - self._began_ms
-            needs = coroutine.switch(agent.copies)
+            asked = coroutine.switch(agent.copies)
         self._time.switch_to(Kind.PAYMENT)
         wounds = run.wounds.copy()
         run.wounds.clear()
-        if needs is not None:
-            return agent.fetch(now_ms, needs) + wounds
+        if asked is not None:
+            return agent.fetch(now_ms, *asked) + wounds
         if any(task.is_executed for task in self._tasks):
             return agent.commit(now_ms, self._locks.position, run.loan.writes) + wounds
         return agent.release(now_ms) + wounds
 
 
-def _suspend_for_copies(needs: Mapping[ShardId, Needs]) -> Copies:
-    """Suspend the run's coroutine until `LockEscalation` has fetched `needs`, and return the copies."""
+def _suspend_for_copies(needs: Mapping[ShardId, Needs], pages: Mapping[ShardId, Page]) -> Copies:
+    """Suspend the run's coroutine until `LockEscalation` has fetched `needs` and `pages`, and return the copies."""
     lane: Any = getcurrent().parent
-    copies: Copies = lane.switch(needs)
+    copies: Copies = lane.switch((needs, pages))
     return copies

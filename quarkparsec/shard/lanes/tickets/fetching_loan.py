@@ -61,6 +61,13 @@ class FetchingLoan(Loan):
         self._taken.clear()
         self._add_all(needs, copies)
 
+    def add_page(self, lender: ShardId, copies: Iterable[EntryCopy]) -> None:
+        """Add the `copies` that `lender` has read ahead, except of accounts that the loan has under other keys."""
+        for copy in copies:
+            paged = lent_of(lender, home_key(copy.recipient), copy)
+            if self._lent.get(copy.recipient, paged).shard_key == paged.shard_key:
+                self._add(paged)
+
     # --- what a run asks for
 
     def account(

@@ -20,10 +20,10 @@ from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.batcher import Batcher
 from quarkparsec.shard.lanes.tickets.decider import Decider
 from quarkparsec.shard.lanes.tickets.escalation import LockEscalation
-from quarkparsec.shard.lanes.tickets.paging import SlotsAfter
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.submitter import Submitter
 from quarkparsec.shard.lanes.worklist import Worklist
+from quarkparsec.state.paging import PageWords
 from quarkparsec.types import Lane, ShardId
 from quarkparsec.wire import lanes
 from quarkparsec.wire.epoch import Tickets
@@ -45,12 +45,12 @@ class TicketLane:
         lane_ms: int,
         time: BlockTime,
         caches: LaneCaches,
-        slots_after: SlotsAfter,
+        page_words: PageWords,
     ) -> None:
         """`lane_ms` says for how long batches may begin, and wait for their locks."""
         self._here: Final = lane_router.shard_id
         broker = self._broker = Broker(tickets, work.tickets, caches.round_trips)
-        participant = self._participant = Participant(work.draft, slots_after)
+        participant = self._participant = Participant(work.draft, page_words)
         decider = Decider(work, participant, lane_router, time, caches, broker.youngest_number)
         self._batcher: Final = Batcher(
             work, lane_router, broker, participant.locks, decider, time, caches, lane_ms

@@ -21,8 +21,8 @@ from quarkparsec.broker.ticket_states import CommandRefused, Granted, Reply
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import apply_write_set
-from quarkparsec.shard.lanes.tickets.paging import Pager, SlotsAfter
 from quarkparsec.state.account import delegate_of
+from quarkparsec.state.paging import PageWords, lend_page
 from quarkparsec.state.readers.shard import ShardReader
 from quarkparsec.types import RECIPIENT_BYTES, Address, LockType, ShardId, ShardKey, Slot
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, EntryCopy, Need, code_key_of, is_slot
@@ -50,10 +50,10 @@ class Participant:
     committed changes.
     """
 
-    def __init__(self, draft: BlockDraft, slots_after: SlotsAfter) -> None:
+    def __init__(self, draft: BlockDraft, page_words: PageWords) -> None:
         self.locks: Final = LockTable()
         self._draft: Final = draft
-        self._pager: Final = Pager(slots_after)
+        self._page_words: Final = page_words
         self._agents: Final[dict[int, ShardId]] = {}
         """The shard of each ticket's agent."""
         self._committed: Final[set[int]] = set()
@@ -76,11 +76,13 @@ class Participant:
         """
         if self.locks.holders(WHOLE_SHARD_KEY).get(item.ticket) is not LockType.WRITE:
             return []
-        found, code_bytes = [], 0
-        for copy in copies(self._draft.state.shard, self._pager.with_page(item.needs)):
+        shard, found, code_bytes = self._draft.state.shard, [], 0
+        for copy in copies(shard, item.needs):
             is_left_out = code_bytes > FETCHED_CODE_BYTES_MAX and delegate_of(copy.code) is None
             found.append(replace(copy, code=b"") if is_left_out else copy)
             code_bytes += len(copy.code)
+        if item.page is not None:
+            found += lend_page(shard, self._page_words(item.page))
         return [(source, Fetched(item.ticket, item.attempt, item.number, tuple(found)))]
 
     def answers(self, replies: Iterable[Reply]) -> list[Outgoing]:

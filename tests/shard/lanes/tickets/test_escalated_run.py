@@ -6,13 +6,15 @@ import pytest
 
 from quarkparsec.chain.creation import create_address
 from quarkparsec.crypto.keccak import keccak
+from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.lanes.tickets import fetching_loan, participant
 from quarkparsec.shard.lanes.tickets.escalated_run import FETCHES, KEPT_KEYS_MAX, TOO_MUCH_CODE
+from quarkparsec.state.spreading import part_of
 from quarkparsec.types import Recipient
 from quarkparsec.wire import lanes
-from tests.runners.assembler import assemble
+from tests.runners.assembler import assemble, deploying
 from tests.shard.four_shards import PEOPLE, FourShards, contract_at, home_of, sign
-from tests.shard.lanes.tickets.scenes import said, statuses
+from tests.shard.lanes.tickets.scenes import said, spread, statuses
 from tests.shard.lanes.tickets.walks import (
     ALICE,
     SLOW,
@@ -91,6 +93,58 @@ def test_a_walk_over_3000_stored_links_ends_in_one_turn_on_a_slow_network(step, 
     assert settled.blocks[0].receipts[0].gas_used > 3_000 * 2_100
     assert round_trips(settled) < 70
     assert runs.total() <= 5
+
+
+LIST = labelled(
+    "CALLDATASIZE @link JUMPI 1 :next DUP1 SLOAD DUP1 ISZERO @end JUMPI SWAP1 POP @next JUMP "
+    ":end POP ORIGIN SSTORE STOP "
+    ":link 0 CALLDATALOAD 32 CALLDATALOAD :more DUP2 64 CALLDATALOAD ADD DUP1 SWAP3 SSTORE "
+    "1 SWAP1 SUB DUP1 @more JUMPI"
+)
+"""Without data, walks from slot 1 to an empty one, and stores its number under the sender. With (slot, count,
+stride), writes so many links."""
+
+
+def spread_list(links: int) -> tuple[FourShards, Recipient]:
+    shards = FourShards()
+    book = spread(shards, deploying(LIST))
+    for nonce, first in enumerate(range(1, links, 250)):
+        filling = sign(FILLER, nonce, book, data=words(first, 250, 1), gas_limit=FULL_GAS)
+        assert statuses(shards, [filling], turn=2) == [1]
+    return shards, book
+
+
+def end_of_walk(shards: FourShards, book: Recipient, *before):
+    """Walk in one escalation, after the transactions `before`. Return the round, and the slot where it has ended."""
+    walk = sign(ALICE, shards.nonce(ALICE.recipient), book, gas_limit=FULL_GAS)
+    settled = shards.run(*before, in_turn(shards, walk), turn=0, **SLOW)
+    assert settled.done(walk).receipt.status == 1
+    return settled, shards.spread_word(book, words(ALICE.recipient))
+
+
+@pytest.mark.slow
+def test_a_walk_over_2000_links_of_a_spread_list_takes_a_few_round_trips():
+    settled, end = end_of_walk(*spread_list(2_000))
+    assert end == 2_001
+    assert round_trips(settled) < 16
+
+
+@pytest.mark.slow
+def test_a_paged_walk_sees_the_links_that_the_same_block_has_changed():
+    shards, book = spread_list(500)
+    slot = next(at for at in range(400, 500) if home_of(part_of(book, words(at))) == 2)
+    detour = sign(FILLER, 2, book, data=words(slot, 1, 1_000), gas_limit=100_000)
+    in_lane_1 = Candidate(detour, detour.origin_key, runs_code=True)
+    assert end_of_walk(shards, book, in_lane_1)[1] == slot + 1_000
+
+
+@pytest.mark.slow
+def test_a_walk_ends_if_the_lenders_send_no_pages(monkeypatch):
+    monkeypatch.setattr(participant, "lend_page", lambda *_: ())
+    shards, book = spread_list(250)
+    walk = sign(ALICE, shards.nonce(ALICE.recipient), book, gas_limit=FULL_GAS)
+    assert statuses(shards, [walk], **SLOW) == [1]
+    assert shards.spread_word(book, words(ALICE.recipient)) == 251
 
 
 @pytest.mark.slow
