@@ -412,6 +412,7 @@ class Master:
             self._addresses.handle_report(name, *report.address, report.zone)
         if report.cores is not None:
             self.machine.minute.cores.record_use(name, report.cores, self._topology)
+        self.machine.spreader.walked.note(now_ms(), report.walked)
 
     def _tick(self) -> None:
         """Check the clock, the disk and the other processes, tick all components, and schedule the next check.

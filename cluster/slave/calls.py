@@ -30,6 +30,7 @@ from quarkparsec.shard.calls.messages import (
     parameters_of,
     wait_ms_of,
 )
+from quarkparsec.types import Recipient
 from quarkparsec.wire.envelope import Message, raise_failure
 
 QueuePlace = asyncio.Future[None]
@@ -44,6 +45,7 @@ class Calls:
         self._ask: Final = ask
         self._queue: Final[FairQueue[QueuePlace]] = FairQueue(SANDBOXES_MAX, LONG_CALLS_MAX)
         self._sandboxes: Final[set[Sandbox]] = set()
+        self._walked: Final[set[Recipient]] = set()
 
     def start(self) -> None:
         """Load the EVM before the first call arrives."""
@@ -63,6 +65,12 @@ class Calls:
             if not isinstance(answer, Stopped):
                 return raise_failure(answer)
             is_long = True
+
+    def take_walked(self) -> tuple[Recipient, ...]:
+        """Return the contracts that calls have walked (`quarkparsec.state.walks`) since this was last called."""
+        walked = tuple(sorted(self._walked))
+        self._walked.clear()
+        return walked
 
     def close(self) -> None:
         """Kill all sandboxes, and the calls in them."""
@@ -112,6 +120,7 @@ class Calls:
                 answer = await sandbox.handle(query, snapshot, time_ms, may_continue, has_priority)
             if isinstance(answer, SandboxDone):
                 self._queue.record_cpu_time(place, answer.computed_ms, _now_ms())
+                self._walked.update(answer.walked)
                 return answer.response
             if answer is not Stopped.STARVING:
                 return answer

@@ -84,7 +84,9 @@ class SandboxProcess:
             while isinstance(task := self._receive(), SandboxTask):
                 began_s = time.process_time()
                 response = self._handle(chain, kept, task)
-                self._send(SandboxDone(response, (time.process_time() - began_s) * 1000))
+                computed_ms = (time.process_time() - began_s) * 1000
+                self._send(SandboxDone(response, computed_ms, tuple(kept.walked)))
+                kept.walked.clear()
 
     def _handle(
         self, chain: ChainParameters, kept: KeptRows, task: SandboxTask

@@ -6,7 +6,9 @@ root chain has the progress.
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Iterable, Sequence
+from itertools import islice
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
@@ -43,6 +45,13 @@ NOT_WITH_SAME_KEY: Final = "a chain with same_key can't spread an existing contr
 EXEMPT_MAX: Final = 256
 """The contracts that an operator can exempt. Every report of the cluster's health lists them."""
 
+WALK_MEMORY_MS: Final = 86_400_000
+"""A contract stays plain for a day after a call has walked it. So a daily job protects it, and one migration doesn't
+for ever."""
+
+WALKED_MAX: Final = 16_384
+"""The walked contracts that a master remembers: about 2 MB."""
+
 
 def read_exempt(reader: Reader) -> tuple[Recipient, ...]:
     """Return the contracts that the operator has exempted from spreading."""
@@ -56,6 +65,34 @@ def exempt_batch(contracts: Iterable[bytes]) -> WriteBatch:
     return {EXEMPT_ROW: b"".join(contracts)}
 
 
+class WalkedContracts:
+    """The contracts that calls have lately walked (`state.walks`), and that the node therefore doesn't spread."""
+
+    def __init__(self) -> None:
+        self._seen_ms: Final = OrderedDict[Recipient, int]()
+        """When each was last walked, the latest last."""
+
+    def __contains__(self, contract: object) -> bool:
+        return contract in self._seen_ms
+
+    @property
+    def latest(self) -> tuple[Recipient, ...]:
+        """As many of the latest as a report of the cluster's health has room for. They are sorted, so that a further
+        walk of one of them changes no report."""
+        return tuple(sorted(islice(reversed(self._seen_ms), EXEMPT_MAX)))
+
+    def note(self, now_ms: int, contracts: Iterable[Recipient]) -> None:
+        """Record that calls have just walked `contracts`, and forget the walks that are too old or too many."""
+        seen_ms = self._seen_ms
+        for contract in contracts:
+            seen_ms[contract] = now_ms
+            seen_ms.move_to_end(contract)
+        while seen_ms and (
+            len(seen_ms) > WALKED_MAX or next(iter(seen_ms.values())) <= now_ms - WALK_MEMORY_MS
+        ):
+            seen_ms.popitem(last=False)
+
+
 class Spreader:
     """Decides in a producer when an existing contract's storage is spread over all shards, and how many slots each
     block moves."""
@@ -64,6 +101,7 @@ class Spreader:
         self._genesis: Final = genesis
         self._effects: Final = effects
         self.exempt = read_exempt(reader)
+        self.walked: Final = WalkedContracts()
         self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
         """A requested spreading that no block has begun yet. It begins with the next epoch in which all shards are

@@ -461,6 +461,7 @@ class Schedule:
         self.pace.lanes_ended(tuple(reports))
         self.minute.add(now_ms, {report.shard_id: report.tallies for report in reports})
         for report in reports:
+            self._spreader.walked.note(now_ms, report.walked)
             if report.storage is not None:
                 self.minute.add_storage(report.shard_id, report.storage)
 

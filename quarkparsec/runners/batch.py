@@ -11,7 +11,7 @@ it.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Final
 
 from quarkparsec.chain.fees import effective_gas_price, gas_after_refund, intrinsic_and_floor_gas
@@ -150,9 +150,14 @@ class Batches:
         self._gas_left -= limit
         return True
 
-    def run(self) -> list[Executed]:
+    def run(
+        self, note_accesses: Callable[[Transaction, list[bytes]], None] | None = None
+    ) -> list[Executed]:
         """Execute the batch, apply its effects to the journal, and return the outcomes in order. Stop before the
-        first call that needs more than a batch supports, so the list may be shorter than the batch."""
+        first call that needs more than a batch supports, so the list may be shorter than the batch.
+
+        `note_accesses` gets each call that has accessed enough keys for a walk (`state.walks`), with those keys.
+        """
         journal, block, calls = self._state.journal, self.block, self._calls
         results, version = list[BatchResult](), journal.version
         if calls:
@@ -182,6 +187,8 @@ class Batches:
             done = done_of(result, transaction, floor, price - burned)
             journal.pay(sender, done.gas_used * price, sender, 0)
             words.update(result.changed)
+            if result.accessed and note_accesses:
+                note_accesses(transaction, result.accessed)
             executed.append((done, result.changed))
         self._adopt(words)
         journal.version = version

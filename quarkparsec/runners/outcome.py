@@ -83,4 +83,5 @@ class BatchResult(Struct, frozen=True, gc=False, array_like=True):
     changed: dict[bytes, bytes]
     """recipient ‖ slot → the new word."""
     accessed: list[bytes]
-    """What the call has made warm, also in frames that failed; empty unless that was asked for."""
+    """What the call has made warm, also in frames that failed; empty unless that was asked for, or is enough
+    for a walk (`state.walks`)."""

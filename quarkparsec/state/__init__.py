@@ -4,6 +4,7 @@ account           an account as the trie commits to it
 place             which shard this is, and so which accounts are its own
 visibility        which accounts live in a shard, and what it knows of the others
 spreading         where the slots of a spread contract are
+walks             which calls would suffer if a contract were spread
 resolving         finds the shard of an account, by following forwarding pointers
 history_contract  the account that every shard derives from the hashes of the root blocks
 

@@ -96,6 +96,8 @@ class SpreadingView(Struct, frozen=True, array_like=True):
     candidates: tuple[Recipient, ...] = ()
     """The contracts that are next, or will be if the present load lasts."""
     exempt: tuple[Recipient, ...] = ()
+    walked: tuple[Recipient, ...] = ()
+    """The latest contracts that calls have walked, and that the node therefore doesn't spread by itself."""
 
 
 class AutopilotView(Struct, frozen=True, array_like=True):

@@ -48,7 +48,7 @@ from typing import Annotated
 
 from msgspec import Meta, Struct
 
-from quarkparsec.types import Demand, Epoch, ShardId
+from quarkparsec.types import Demand, Epoch, Recipient, ShardId
 from quarkparsec.wire.amounts import AmountField, to_amount
 from quarkparsec.wire.development import AccountChange
 from quarkparsec.wire.load import Census, LegPlan, StorageTally, Tally
@@ -181,6 +181,9 @@ class LaneEnded(Struct, frozen=True, tag=True):
 
     excerpts: Excerpts | None = None
     """If the given block came without the other shards' legs."""
+
+    walked: tuple[Recipient, ...] = ()
+    """With the tallies: the plain contracts that its calls have walked (state/walks.py)."""
 
 
 class Enlist(Struct, frozen=True, tag=True):

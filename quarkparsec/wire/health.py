@@ -14,7 +14,7 @@ from typing import Literal
 
 from msgspec import Struct
 
-from quarkparsec.types import ShardId
+from quarkparsec.types import Recipient, ShardId
 from quarkparsec.wire.autopilot import AutopilotView
 from quarkparsec.wire.epoch import CountField
 from quarkparsec.wire.load import CoreUse, GatewayUse
@@ -110,6 +110,8 @@ class SlaveReport(Struct, frozen=True, tag=True):
     cores: CoreUse | None = None
     zone: str | None = None
     """The zone of its host, or ""."""
+    walked: tuple[Recipient, ...] = ()
+    """The plain contracts that calls in its sandboxes have walked since its last report (state/walks.py)."""
 
 
 class StandbyReport(Struct, frozen=True, tag=True):

@@ -11,7 +11,14 @@ from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.primitives.effects import Effects
 from quarkparsec.primitives.store import MemoryStore
-from quarkparsec.root.live_spreading import EXEMPT_MAX, IDLE_MS, Spreader
+from quarkparsec.root.live_spreading import (
+    EXEMPT_MAX,
+    IDLE_MS,
+    WALK_MEMORY_MS,
+    WALKED_MAX,
+    Spreader,
+    WalkedContracts,
+)
 from quarkparsec.root.shard_tracker import ShardTracker
 from tests.chain.genesis_text import text
 from tests.root.load.full_blocks import block_with
@@ -69,6 +76,23 @@ def test_exemptions_are_limited_and_outlast_a_master():
         spreader.written(write.token)
     assert spreader.is_stored
     assert [*Spreader(None, store, effects).exempt] == contracts
+
+
+def test_a_walk_is_remembered_for_a_day():
+    walked = WalkedContracts()
+    walked.note(0, [b"again", b"once"])
+    walked.note(1, [b"again"])
+    walked.note(WALK_MEMORY_MS - 1, [])
+    assert walked.latest == (b"again", b"once")
+    walked.note(WALK_MEMORY_MS, [])
+    assert walked.latest == (b"again",)
+
+
+def test_the_oldest_walks_are_forgotten_first_and_only_the_latest_are_reported():
+    walked, contracts = WalkedContracts(), [at.to_bytes(20) for at in range(WALKED_MAX + 1)]
+    walked.note(0, contracts)
+    assert [contract in walked for contract in contracts[:2]] == [False, True]
+    assert [*walked.latest] == contracts[-EXEMPT_MAX:]
 
 
 def present(count):

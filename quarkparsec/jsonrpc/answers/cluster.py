@@ -141,6 +141,8 @@ class Spreadings(Answer):
     current: CurrentSpreading | None
     candidates: list[HexRecipient]
     exempt: list[HexRecipient]
+    walked: list[HexRecipient] = field(default_factory=list)
+    """Those that the node leaves plain, because their calls read long chains or very many of their slots."""
 
 
 class Backup(Answer):

@@ -189,7 +189,10 @@ def spreadings(head: RootBlock, cluster: ClusterView) -> answers.Spreadings:
             waits_for=_awaited_by(progress, cluster),
         )
     return answers.Spreadings(
-        current, [*map(data, reported.candidates)], [*map(data, reported.exempt)]
+        current,
+        [*map(data, reported.candidates)],
+        [*map(data, reported.exempt)],
+        [*map(data, reported.walked)],
     )
 
 

@@ -172,6 +172,8 @@ class SandboxDone(msgspec.Struct, frozen=True, tag=True):
 
     response: SandboxResponse
     computed_ms: float
+    walked: tuple[Recipient, ...] = ()
+    """The plain contracts that the task has walked (`state.walks`)."""
 
 
 FromSandbox = SandboxReady | SandboxRead | SandboxDone

@@ -56,13 +56,19 @@ def answer_in_sandbox(
     kept, head = reader.kept, reader.snapshot.get(HEAD_KEY)
     shared = query.client, query.call.to, query.environment, reader.place, head
     last, kept.last = kept.last, None
+    is_reused = False
     if last is not None and last[0] == shared:
-        answer = _run_with_reconnaissance(chain, reader := last[1], query, start_timer)
+        reader, is_reused = last[1], True
     else:
         epoch, used = kept.used.get(function) or (reader.epoch, {})
         if epoch != reader.epoch:
             reader.prefetch(used)
+    earlier = len(reader.used)
+    try:
         answer = _run_with_reconnaissance(chain, reader, query, start_timer)
+    finally:
+        reader.note_walks(query.call.data, earlier)
+    if not is_reused:
         kept.used.put(function, (reader.epoch, reader.used.copy()))
     kept.last = (shared, reader) if reader.is_small else None
     return answer

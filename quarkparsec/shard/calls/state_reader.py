@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from itertools import islice
 from typing import Any, Final, Protocol
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak
@@ -47,6 +48,7 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.spreading import part_of
 from quarkparsec.state.tables import ACCOUNT, STORAGE
 from quarkparsec.state.view import StateView
+from quarkparsec.state.walks import walked_accounts
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import (
     RECIPIENT_BYTES,
@@ -123,6 +125,8 @@ class KeptRows:
         """The block and the rows that the latest calls have read, by client and function (`reconnaissance`)."""
         self.last: tuple[object, StateReader] | None = None
         """The reader of the last call, unless it holds much, and what a call must share with that to use it."""
+        self.walked: Final[set[Recipient]] = set()
+        """The plain contracts that calls have walked (`state.walks`), until the slave is told."""
 
 
 class StateReader:
@@ -229,6 +233,16 @@ class StateReader:
         """Return the word in `slot` of the spread `contract`, from the storage partition that holds it."""
         partition = part_of(contract, slot)
         return self.word(partition, home_key(partition), slot, is_partition=True)
+
+    def note_walks(self, data: bytes, earlier: int) -> None:
+        """Record in `kept` the contracts that a call with `data` has walked. The first `earlier` rows of `used` are
+        those of other calls."""
+        used = [*islice(reversed(self.used), len(self.used) - earlier)]
+        words = [(row[1][len(STORAGE) :], self.rows.get(row)) for row in used]
+        for account in walked_accounts(words, data):
+            entries = [self.rows.get((at, ACCOUNT + account)) for at in range(self._shard_count)]
+            if any(entry and entry.has_code for entry in entries):  # and so is no partition
+                self.kept.walked.add(account)
 
     def root_hash(self, number: int) -> Hash32 | None:
         """Return the hash of the committed root block `number`."""

@@ -22,6 +22,8 @@ from quarkparsec.shard.calls.remote_reader import forwarding_cost_ms, request_fo
 from quarkparsec.shard.queries import accounts
 from quarkparsec.shard.queries.accounts import Lend, LendMany
 from quarkparsec.shard.queries.table import decode_query
+from quarkparsec.state import walks
+from quarkparsec.state.walks import WALK_SLOTS_MIN
 from quarkparsec.types import Epoch, Recipient, ShardId, ShardKey, Slot
 from quarkparsec.wire.borrowing import Page
 from quarkparsec.wire.overrides import NO_OVERRIDES
@@ -184,6 +186,29 @@ def test_a_page_costs_a_call_as_much_as_naming_its_words() -> None:
         for query in (named, LendMany(ShardId(1), [lend], page))
     ]
     assert costs[0] <= costs[1] < 1.01 * costs[0]
+
+
+@pytest.mark.parametrize("kind", [ReadOnlyCall, EstimateGas])
+@pytest.mark.parametrize("shard_count", [1, 4])
+def test_a_sandbox_notes_a_walk_from_its_least_length_on(kind: Any, shard_count: int) -> None:
+    for links, walked in (WALK_SLOTS_MIN - 1, set()), (WALK_SLOTS_MIN, {FAR}):
+        cluster = Cluster(chain(links), shard_count)
+        cluster.answer(kind)
+        assert cluster.kept.walked == walked
+
+
+def test_short_calls_that_share_a_reader_add_up_to_no_walk() -> None:
+    cluster = Cluster("0 CALLDATALOAD SLOAD", shard_count=1)
+    for slot in range(1, 3 * WALK_SLOTS_MIN):
+        cluster.handle(0, message(SENDER, FAR, 1, data=slot.to_bytes(32)))
+    assert len(cluster.kept.last[1].used) > 2 * WALK_SLOTS_MIN
+    assert not cluster.kept.walked
+
+
+def test_a_walk_through_a_spread_contract_is_not_noted(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(walks, "WALK_SLOTS_MIN", 2)
+    cluster = Cluster(chain(WORDS), spread=True)
+    assert (cluster.number(), cluster.kept.walked) == (WORDS + 1, set())
 
 
 def test_a_trace_is_recorded_once(monkeypatch: pytest.MonkeyPatch) -> None:

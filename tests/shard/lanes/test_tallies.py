@@ -3,11 +3,14 @@
 import pytest
 
 from quarkparsec.shard.lanes import tallies
+from quarkparsec.state.walks import WALK_SLOTS_MIN
 from quarkparsec.wire.load import OTHER_CONTRACTS
 from tests.runners.assembler import assemble
 from tests.shard.four_shards import PEOPLE, FourShards, contract_at, sign
 from tests.shard.lanes.ledgers import COIN, COLLECTION, CONTRACTS, LedgerShards, entry
-from tests.simulation.contracts import words
+from tests.shard.lanes.tickets.scenes import statuses
+from tests.shard.programs import calling
+from tests.simulation.contracts import labelled, words
 
 SHOP, OTHER_SHOP = contract_at(1, 50), contract_at(1, 51)
 POOL = contract_at(0, 9)
@@ -65,3 +68,36 @@ def test_calls_of_lane_1_count_as_sums_only_if_legs_could_divide_them(contract, 
     fields = {"data": b"call" + words(SHOP), "gas_limit": 200_000}
     shards.run(*[sign(it, nonce, contract, **fields) for nonce in range(4) for it in PEOPLE[0]])
     assert [(each.calls, each.is_sum) for each in shards.tallies[0]] == [(12, is_sum)]
+
+
+# --- walks
+
+BOOK, WALKER = contract_at(0, 60), contract_at(1, 61)
+LIST = labelled(
+    "CALLVALUE @fill JUMPI 1 :next SLOAD DUP1 @next JUMPI STOP "
+    ":fill CALLVALUE :more DUP1 1 ADD DUP2 SSTORE 1 SWAP1 SUB DUP1 @more JUMPI"
+)
+"""With money, makes a list of one link for each wei. Otherwise walks it."""
+
+WAYS = {
+    "alone": (BOOK, PEOPLE[0][:1], 1, {}),
+    "in a batch": (BOOK, PEOPLE[0], 2, {}),
+    "under a ticket": (WALKER, PEOPLE[1][:1], 1, {"turn": 1}),
+    "by sums": (BOOK, PEOPLE[2], 2, {"sums_from": 1}),
+}
+
+
+@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("links", [WALK_SLOTS_MIN - 1, WALK_SLOTS_MIN])
+def test_a_walk_is_noted_from_its_least_length_on_however_it_runs(way, links):
+    shards, (to, senders, each, options) = (
+        FourShards({BOOK: LIST, WALKER: calling(BOOK)}),
+        WAYS[way],
+    )
+    filling = sign(PEOPLE[3][0], 0, BOOK, value=links, gas_limit=900_000)
+    assert statuses(shards, [filling]) == [1]
+    assert not any(work.tallies.walked for work in shards.worklists.values())
+    calls = [sign(it, nonce, to, gas_limit=150_000) for nonce in range(each) for it in senders]
+    assert statuses(shards, calls, **options) == [1] * len(calls)
+    walked = {at for work in shards.worklists.values() for at in work.tallies.walked}
+    assert walked == ({BOOK} if links == WALK_SLOTS_MIN else set())

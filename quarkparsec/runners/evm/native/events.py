@@ -15,6 +15,10 @@ from quarkparsec.runners.evm.native.table import SLOT, Table
 
 STORED, STORED_TRANSIENTLY, TOUCHED, TRIED_TO_STORE, WARMED, TRIED_TO_ACCESS = range(6)
 """The kinds of events. The first four are changes, which are applied to the journal in their order."""
+
+WALK_EVENTS_MIN: Final = 32
+"""A call with fewer events is no walk (`state.walks`). The number is repeated here, because the cache of machine code
+doesn't notice a change in another package."""
 LOGGED, CALLED, UNDONE = range(6, 9)
 
 EVENTS_MAX: Final = 1_024
@@ -130,7 +134,7 @@ class Events(Record):
 
     def summarize(self, out: Buffer, table: Table, reports_accesses: bool) -> None:
         """Write five values about a whole transaction: its refund, logs and callees, a map of the words that it has
-        changed, and the keys that it has accessed, if those are wanted."""
+        changed, and the keys that it has accessed, if those are wanted or may be many."""
         out.pack_number(self.refund)
         self._write_list(out, LOGGED, 0, self.count, table)
         self._write_list(out, CALLED, 0, self.count, table)
@@ -144,7 +148,8 @@ class Events(Record):
                 count += 1
         out.close_map(start, count)
         start, count = out.open_value(), 0
-        for index in range(self.count if reports_accesses else 0):
+        may_be_walk = self.count >= WALK_EVENTS_MIN
+        for index in range(self.count if reports_accesses or may_be_walk else 0):
             event = self._events[index]
             row = table.rows[event.row]
             if event.kind in (WARMED, TRIED_TO_ACCESS):
