@@ -42,7 +42,8 @@ class MasterSpreading:
         self._spreader: Final = machine.spreader
         self._driver: Final = driver
         self._until: Final = until
-        self._policy: Final = SpreadingPolicy(machine.minute)
+        self._policy: Final = SpreadingPolicy(machine.minute, machine.spreader.walked)
+        machine.spreader.walked.note(now_ms(), before.walked if before else ())
         self._begun = (before.contract, before.reason) if before else (b"", "")
         """The last contract that was chosen, and why."""
         self._progress: Spreading | None = None
@@ -62,7 +63,8 @@ class MasterSpreading:
     def view(self) -> SpreadingView:
         """The status of spreading for operators and standbys."""
         wanted = (self._spreader.wanted.contract,) if self._spreader.wanted else ()
-        return SpreadingView(*self._begun, wanted + self._policy.watched, self._spreader.exempt)
+        exempt, walked = self._spreader.exempt, self._spreader.walked.latest
+        return SpreadingView(*self._begun, wanted + self._policy.watched, exempt, walked)
 
     @property
     def _is_allowed(self) -> bool:
@@ -81,17 +83,10 @@ class MasterSpreading:
             policy.chosen.clear()
         if not self._is_allowed or machine.head.spreading_under_way or self._spreader.wanted:
             policy.forget_load()
-        elif not policy.chosen:
-            policy.poll(
-                now_ms(),
-                machine.topology,
-                exempt,
-                has_backlog=has_backlog and not machine.shards.away,
-            )
-        else:
-            reason = policy.chosen.pop(contract := next(iter(policy.chosen)))
-            if contract.recipient not in exempt:
-                self._begin(contract, reason)
+            return
+        has_backlog = has_backlog and not machine.shards.away
+        if contract := policy.poll(now_ms(), machine.topology, exempt, has_backlog=has_backlog):
+            self._begin(contract, policy.chosen.pop(contract))
 
     def committed(self, block: RootBlock) -> None:
         """Log the progress of spreading in `block`, if it has reached a new milestone."""

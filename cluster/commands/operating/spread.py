@@ -26,6 +26,11 @@ SHOWN_PERCENT: Final = 10
 NAMED_MAX: Final = 2
 """The most contracts that one line of `status` names."""
 
+WALKED: Final = (
+    "has calls that read long chains or very many of its slots, so the node wouldn't spread it. "
+    "Spreading may make those calls many times slower, for good."
+)
+
 
 @click.command(
     cls=Command, examples=["spread", "spread 0x5FbDB2315678afecb367f032d93F642f64180aa3"]
@@ -42,8 +47,9 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
     """Spread the storage of a contract over all shards while it stays in use. This can't be undone.
 
     The node does the same by itself when a contract's storage has limited the chain for a minute. Behind a proxy,
-    name the proxy, because it has the storage. Ctrl-C stops this command but not the spreading. Without a contract,
-    the command shows what is being spread, and what is exempt.
+    name the proxy, because it has the storage. The command warns if the contract's calls would become much slower.
+    Ctrl-C stops this command but not the spreading. Without a contract, the command shows what is being spread,
+    and what is exempt.
     """
     if contract is None and exempt is not None:
         raise click.UsageError("name the contract to exempt")
@@ -56,7 +62,12 @@ def main(contract: Recipient | None, exempt: bool | None, yes: bool, data_dir: P
         click.echo("\n".join(spreading_lines(spreading)) or "No contract is being spread.")
         for address in spreading.exempt:
             click.echo(f"{address} is exempt while this cluster produces the blocks")
+        if spreading.walked:
+            names = _abbreviated_list(spreading.walked)
+            click.echo(f"The node won't spread {names}, where calls read too many slots.")
     elif exempt is None:
+        if data(contract) in spreading.walked:
+            click.echo(f"warning: {data(contract)} {WALKED}", err=True)
         confirm(f"Spreading {data(contract)} can't be undone. Continue?", yes=yes)
         try:
             asyncio.run(_spread(data(contract), data_dir))
@@ -100,7 +111,7 @@ def spreading_lines(spreading: Spreadings) -> Iterator[str]:
         if current.reason:
             yield f"it was chosen because {current.reason}"
     if watched := spreading.candidates:
-        when = "next" if current else "if this load lasts for a minute"
+        when = "next, if this load lasts" if current else "if this load lasts for a minute"
         yield f"{_abbreviated_list(watched)} will be spread {when}"
 
 

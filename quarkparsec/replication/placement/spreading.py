@@ -7,6 +7,11 @@ That can't be undone, so all of this must hold in most seconds of a whole minute
 3. That slave changes far more words and accounts than the others do, most of them in contracts that can be spread.
 4. The contract changes many different slots in each block (`shard.lanes.tallies`).
 5. The calls would divide if the storage did (`root.load.divisibility`).
+
+It never picks a contract that calls have lately walked (`state.walks`).
+
+Dozens of tokens may share a slave, and each spreading changes the load, or outlasts it. So before each further one
+that the same minute has shown, all of this must hold again, for some seconds.
 """
 
 from __future__ import annotations
@@ -26,6 +31,10 @@ from quarkparsec.types import Address, Recipient, shard_of
 LASTING_MS: Final = WINDOW_MS
 """How long a contract's storage must be the chain's bottleneck before it is spread."""
 
+RECHECK_MS: Final = 5_000
+"""How long it must be so again after another contract has been spread, if it had been for LASTING_MS before. The
+samples of the first two seconds still include the end of that spreading."""
+
 CORES_MIN: Final = 3
 """With fewer cores for all slaves, spreading costs more than it gains."""
 
@@ -42,12 +51,14 @@ CONTRACT_SHARE_MIN: Final = 1 / 128
 class SpreadingPolicy:
     """Watches the load under one leading master, and picks contracts whose storage to divide among all shards."""
 
-    def __init__(self, minute: LastMinute) -> None:
+    def __init__(self, minute: LastMinute, walked: Container[Recipient] = ()) -> None:
         self._minute: Final = minute
+        self._walked: Final = walked
         self._samples: Final = deque[tuple[int, dict[Address, str]]]()
         """For each second, the contracts that have limited the chain, with their slaves."""
         self.chosen: Final[dict[Address, str]] = {}
-        """The contracts to spread, the busiest first, with the reasons. The caller removes those that it begins."""
+        """The contracts that have limited the chain for a minute, with the reasons. The caller removes those that it
+        begins."""
 
     @property
     def watched(self) -> tuple[Recipient, ...]:
@@ -57,29 +68,39 @@ class SpreadingPolicy:
 
     def poll(
         self, now_ms: int, topology: Topology, exempt: Container[Recipient], *, has_backlog: bool
-    ) -> None:
-        """Sample the load, and add to `chosen` the contracts whose storage has been the bottleneck for a minute.
+    ) -> Address | None:
+        """Sample the load, and return the contract to spread now, if any: the busiest of `chosen` that still limits
+        the chain.
 
         Contracts in `exempt` are never chosen. Call this at least once a second.
         """
-        samples = self._samples
+        samples, lasting_ms = self._samples, RECHECK_MS if self.chosen else LASTING_MS
         if samples and now_ms < samples[-1][0] + BUCKET_MS:
-            return
+            return None
         limiting = self._limiting(topology, exempt) if has_backlog else {}
-        # After a gap, a few samples would stand for the whole minute.
+        # After a gap, a few samples would stand for the whole time.
         if samples and now_ms > samples[-1][0] + LASTING_MS / 2:
             samples.clear()
+            self.chosen.clear()
         samples.append((now_ms, limiting))
-        while len(samples) > 1 and samples[1][0] <= now_ms - LASTING_MS:
+        while len(samples) > 1 and samples[1][0] <= now_ms - lasting_ms:
             samples.popleft()
-        if samples[0][0] > now_ms - LASTING_MS or not samples[0][1]:
-            return
-        for contract, slave in limiting.items():
-            if sum([contract in found for _, found in samples]) >= LASTING_SHARE * len(samples):
+        if samples[0][0] > now_ms - lasting_ms:
+            return None
+        counts = Counter([contract for _, found in samples for contract in found])
+        lasting = {
+            contract for contract in counts if counts[contract] >= LASTING_SHARE * len(samples)
+        }
+        if self.chosen:
+            for contract in self.chosen.keys() - lasting:
+                del self.chosen[contract]
+        elif samples[0][1]:
+            for contract in filter(lasting.__contains__, limiting):
                 self.chosen[contract] = (
-                    f"storing its slots has held up {slave} for a minute, while transactions waited "
+                    f"storing its slots has held up {limiting[contract]} for a minute, while transactions waited "
                     "and other slaves had time"
                 )
+        return next(filter(self.chosen.__contains__, limiting), None)
 
     def forget_load(self) -> None:
         """Discard the samples, because they no longer reflect the chain's load."""
@@ -96,7 +117,7 @@ class SpreadingPolicy:
             for slave in self._overloaded_slaves(
                 topology, SATURATED_CORES if is_full else PRESSED_CORES
             )
-            for contract in _hot_contracts(slave, load, topology, exempt)
+            for contract in _hot_contracts(slave, load, topology, exempt, self._walked)
         }
 
     def _overloaded_slaves(self, topology: Topology, use_min: float) -> list[str]:
@@ -118,12 +139,12 @@ class SpreadingPolicy:
 
 
 def _hot_contracts(
-    slave: str, load: Period, topology: Topology, exempt: Container[Recipient]
+    slave: str, load: Period, topology: Topology, *barred: Container[Recipient]
 ) -> list[Address]:
     """Return the contracts on `slave` whose storage is worth dividing among all shards, the busiest first.
 
     There are none unless the slave changes far more state than the other slaves do, and contracts that each change
-    many slots account for at least half of that.
+    many slots account for at least half of that. Contracts in any of `barred` don't count.
     """
     holders, changes = topology.holders, Counter[str]()
     for shard_id, count in load.changes.items():
@@ -134,7 +155,7 @@ def _hot_contracts(
         for contract, count in load.changed_words.most_common()
         if holders[shard_of(contract.shard_key, len(holders))] == slave
         and count >= CONTRACT_SHARE_MIN * own
-        and contract.recipient not in exempt
+        and not any(contract.recipient in some for some in barred)
     }
     is_uneven = own * (len({*holders}) - 1) >= UNEVEN_CHANGES * changes.total()
     return [*words] if is_uneven and 2 * sum(words.values()) >= own else []

@@ -5,7 +5,7 @@ from random import Random
 import pytest
 
 from quarkparsec.replication.placement.backlog import LASTING_SHARE
-from quarkparsec.replication.placement.spreading import SpreadingPolicy
+from quarkparsec.replication.placement.spreading import LASTING_MS, RECHECK_MS, SpreadingPolicy
 from quarkparsec.types import Address
 from quarkparsec.wire.load import CoreUse, StorageTally
 from tests.root.load.scenes import COUNTER, Scene, calls
@@ -13,7 +13,9 @@ from tests.root.load.scenes import COUNTER, Scene, calls
 QUIET = b"\x99" * 20
 
 
-def chosen_under(seed, *, seconds=100, is_on=lambda _: True, exempts=False, **changed):
+def chosen_under(
+    seed, *, seconds=100, is_on=lambda _: True, exempts=False, walks=False, **changed
+):
     """Return the busy tokens of a random load, what is chosen, and after how many seconds."""
     random = Random(seed)
     slaves, token_count = random.choice((4, 8, 16)), random.choice((1, 2, 30))
@@ -29,7 +31,7 @@ def chosen_under(seed, *, seconds=100, is_on=lambda _: True, exempts=False, **ch
     load |= {"words": 6_000, "rest": 300, "others_changes": 400, "calls": {}} | changed
     scene = Scene(slaves)
     policy, exempt = (
-        SpreadingPolicy(scene.minute),
+        SpreadingPolicy(scene.minute, {token.recipient for token in tokens if walks}),
         {token.recipient for token in tokens if exempts},
     )
     stored = (*[(*token, load["words"] // token_count) for token in tokens], (QUIET, home, 20))
@@ -79,6 +81,7 @@ NEVER = {
     "the others store as much": {"others_changes": 4_000},
     "most changes are elsewhere": {"rest": 9_000},
     "the tokens are exempt": {"exempts": True},
+    "calls walk the tokens": {"walks": True},
 }
 
 
@@ -149,3 +152,45 @@ def test_a_load_may_rest_in_only_a_few_samples():
     allowed = len(times_ms) - round(LASTING_SHARE * len(times_ms))
     assert is_chosen(times_ms, times_ms[1:][:allowed])
     assert not is_chosen(times_ms, times_ms[1:][: allowed + 1])
+
+
+# --- the decision before each further contract
+
+
+def begun(limiting_at, spreading_s, seconds):
+    """Return the second at which each contract is begun, if `limiting_at(second)` has those that would limit the
+    chain, and spreading one takes `spreading_s`."""
+    policy, found, free_s = SpreadingPolicy(None), {}, 0
+    for second in range(seconds):
+        limiting = {token: "slave-0" for token in limiting_at(second) if token not in found}
+        policy._limiting = lambda *_, limiting=limiting: limiting
+        if second < free_s:
+            policy.forget_load()
+        elif token := policy.poll(1_000 * second, None, (), has_backlog=True):
+            del policy.chosen[token]
+            found[token], free_s = second, second + 1 + spreading_s
+    return found
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_tokens_of_one_slave_follow_each_other_quickly_and_only_while_the_load_lasts(seed):
+    random = Random(seed)
+    tokens = [Address(random.randbytes(20), 0) for _ in range(random.randrange(2, 40))]
+    spreading_s, end_s = random.choice((1, 20, 300)), random.randrange(61, 1_000)
+    found = begun(lambda second: tokens * (second < end_s), spreading_s, 3_000)
+    due = range(LASTING_MS // 1_000, end_s, 1 + spreading_s + RECHECK_MS // 1_000)
+    assert found == dict(zip(tokens, due, strict=False))
+
+
+@pytest.mark.parametrize(
+    ("lull", "second"),
+    [((), 76), ((72,), 76), ((76,), 77), ((72, 73), 71 + 60), (range(61, 200), 200 + 60)],
+)
+def test_a_contract_whose_load_has_paused_after_a_spreading_needs_another_minute(lull, second):
+    found = begun(lambda second: [HOT, WARM] * (second not in lull), 10, 400)
+    assert found == {HOT: 60, WARM: second}
+
+
+def test_a_contract_that_was_not_busy_in_the_minute_is_not_spread_after_a_few_seconds():
+    found = begun(lambda second: [HOT, WARM] if second < 61 else [Address(QUIET, 0)], 10, 130)
+    assert found == {HOT: 60}

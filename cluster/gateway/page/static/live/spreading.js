@@ -14,7 +14,7 @@ export function showSpreading(spreading) {
     current && `${current.contract} ${current.text}`,
     current?.reason && `The reason: ${current.reason}`,
     current?.waitsFor && `This waits for ${current.waitsFor}`,
-    candidates[0] && `${candidates[0]}${others} will be spread ${current ? "next" : "if this load lasts for a minute"}`,
+    candidates[0] && `${candidates[0]}${others} will be spread ${current ? "next, if this load lasts" : "if this load lasts for a minute"}`,
   ];
   const details = element("div", {}, lines.filter(Boolean).map((line) => element("p", {}, sentence(line))));
   if (!details.isEqualNode(find("#spreading > div"))) find("#spreading > div").replaceWith(details);
