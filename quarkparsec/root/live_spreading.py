@@ -33,6 +33,13 @@ each takes about 0.5 ms, including the compactions that it causes."""
 GAS_PER_SLOT: Final = 25_000
 """A slot costs less time than so much gas of ordinary transactions, however slow the machine is."""
 
+BUSY_CLEARING: Final = 0.6
+"""The part of those slots that a busy chain clears. That takes less than a fifth of its time."""
+
+BUSY_COPYING: Final = 0.3
+"""The part of those slots that a busy chain copies. That takes less than a tenth of its time, and leaves the rest of
+a fifth for the work that no quota limits: new slots, and the changes of those that are copied already."""
+
 IDLE_FACTOR: Final = 8
 """The factor by which the minimum quota grows on an idle chain. Such a step takes about as long as a busy epoch."""
 
@@ -221,15 +228,21 @@ class Spreader:
             self.wanted = None
 
     def _quota(self, head: RootBlock, progress: Spreading) -> int:
-        """Return how many slots the next block may copy or clear, so that transactions keep more than half of the
-        time.
+        """Return how many slots the next block may copy or clear, so that a busy chain's transactions keep four
+        fifths of the time. A chain whose transactions take less time than such a step has time to spare.
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """
-        least = max(QUOTA_MIN, SLOTS_PER_MS * least_interval_ms(self._genesis, head))
-        least *= IDLE_FACTOR if self._committed_ms >= (self._busy_ms or 0) + IDLE_MS else 1
-        by_time = SLOTS_PER_MS * self._interval_ms * (head.shard_count if progress.is_plain else 1)
-        return int(min(QUOTA_MAX, max(least, min(by_time, head.header.gas_used / GAS_PER_SLOT))))
+        calm = max(QUOTA_MIN, SLOTS_PER_MS * least_interval_ms(self._genesis, head))
+        calm *= IDLE_FACTOR if self._committed_ms >= (self._busy_ms or 0) + IDLE_MS else 1
+        by_gas = head.header.gas_used / GAS_PER_SLOT
+        if by_gas <= calm:
+            return int(min(QUOTA_MAX, calm))
+        part, shards = (
+            (BUSY_COPYING, head.shard_count) if progress.is_plain else (BUSY_CLEARING, 1)
+        )
+        by_time = SLOTS_PER_MS * self._interval_ms * shards
+        return int(min(QUOTA_MAX, max(QUOTA_MIN, part * min(by_time, by_gas))))
 
 
 def shards_of_step(step: Spreading | None, shard_count: int) -> list[ShardId]:

@@ -1,4 +1,4 @@
-"""On generated machines and loads, the steps of a spreading leave the transactions more than half of the time."""
+"""On generated machines and loads, the steps of a spreading leave the transactions most of the time."""
 
 from random import Random
 from types import SimpleNamespace
@@ -13,7 +13,9 @@ from quarkparsec.primitives.effects import Effects
 from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.root.live_spreading import (
     EXEMPT_MAX,
+    GAS_PER_SLOT,
     IDLE_MS,
+    QUOTA_MIN,
     WALK_MEMORY_MS,
     WALKED_MAX,
     Spreader,
@@ -48,6 +50,41 @@ def test_a_step_takes_less_time_than_the_transactions_and_is_never_empty(stage):
             assert 0 < step_ms < epoch_ms
             now_ms += epoch_ms + step_ms
         assert spreader.next_step(head, shards, has_room=False).quota == 0
+
+
+def quota_after(interval_ms, gas_used, stage, *, pace_ms=250, count=4):
+    """The quota after two blocks with this much gas, and this far apart."""
+    genesis, progress = (
+        SimpleNamespace(min_epoch_ms=pace_ms, full_epoch_ms=0),
+        Spreading(bytes(20), 0, stage),
+    )
+    spreader, header = (
+        Spreader(genesis, MemoryStore(), Effects()),
+        SimpleNamespace(gas_used=gas_used),
+    )
+    head = SimpleNamespace(
+        header=header, shard_count=count, spreading=progress, spreading_under_way=progress
+    )
+    for now_ms in 1, 1 + interval_ms:
+        spreader.committed(now_ms, head)
+    return spreader.next_step(head, present(count), has_room=True).quota
+
+
+@pytest.mark.parametrize(("stage", "share"), [(Stage.COPYING, 1 / 10), (Stage.CLEARING, 1 / 5)])
+def test_under_a_full_load_a_step_takes_a_small_share_of_the_time_and_still_advances(stage, share):
+    for random in map(Random, range(100)):
+        pace_ms, count = random.choice((150, 250, 500, 2_000)), random.choice((2, 4, 16, 64))
+        interval_ms, transfers_per_ms = pace_ms * random.uniform(1, 3), random.uniform(1, 20)
+        gas_used = 35_000 * transfers_per_ms * interval_ms
+        quota = quota_after(interval_ms, gas_used, stage, pace_ms=pace_ms, count=count)
+        step_ms = SLOT_MS * quota / (count if stage is Stage.COPYING else 1)
+        assert quota >= QUOTA_MIN
+        assert step_ms < share * interval_ms
+
+
+def test_a_chain_is_busy_once_its_transactions_take_longer_than_a_calm_step():
+    quotas = [quota_after(250, 150 * GAS_PER_SLOT + more, Stage.COPYING) for more in (0, 1)]
+    assert quotas == [150, 45]
 
 
 @pytest.mark.parametrize(("used", "quota"), [(0, 300), (1_000, 90)])
