@@ -37,8 +37,8 @@ BUSY_CLEARING: Final = 0.6
 """The part of those slots that a busy chain clears. That takes less than a fifth of its time."""
 
 BUSY_COPYING: Final = 0.3
-"""The part of those slots that a busy chain copies. That takes less than a tenth of its time, and leaves the rest of
-a fifth for the work that no quota limits: new slots, and the changes of those that are copied already."""
+"""The part of those slots that a busy chain copies. That takes less than a tenth of its time, because work that no
+quota limits comes on top: new slots, and the changes of those that are copied already."""
 
 IDLE_FACTOR: Final = 8
 """The factor by which the minimum quota grows on an idle chain. Such a step takes about as long as a busy epoch."""
@@ -228,8 +228,8 @@ class Spreader:
             self.wanted = None
 
     def _quota(self, head: RootBlock, progress: Spreading) -> int:
-        """Return how many slots the next block may copy or clear, so that a busy chain's transactions keep four
-        fifths of the time. A chain whose transactions take less time than such a step has time to spare.
+        """Return how many slots the next block may copy or clear, so that they take less than a fifth of a busy
+        chain's time. A chain is calm, and gets larger steps, if its transactions take less time than such a step.
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """

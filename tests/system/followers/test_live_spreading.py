@@ -1,5 +1,6 @@
 """A running chain adopts the rule and spreads its token. Answers stay right at every block, on every copy."""
 
+import json
 import os
 import shutil
 import signal
@@ -7,6 +8,7 @@ from functools import partial
 
 import pytest
 import requests
+from eth_utils import to_checksum_address
 
 from cluster.commands.auditing.command import main as audit
 from cluster.commands.backups.backup import main as backup
@@ -16,7 +18,9 @@ from cluster.commands.operating.status import main as status
 from cluster.commands.producer.rewind import main as rewind
 from cluster.disk.faults import DISK_RESERVE_BYTES
 from tests.cluster.commands.backups.restoring import restored, run
+from tests.cluster.devnet import DEVNET
 from tests.patience import PATIENCE_S, wait_for
+from tests.simulation.contracts import labelled
 from tests.system.faults.damage import fill, small_disk
 from tests.system.followers.clusters import (
     catch_up,
@@ -31,6 +35,7 @@ from tests.system.processes.failover import leader, replace_leader
 from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import RunningCluster
 from tests.system.processes.wallet import recipient
+from tests.system.processes.web3_wallets import FEES, send
 
 pytestmark = pytest.mark.processes
 
@@ -102,6 +107,31 @@ def test_every_way_into_a_chain_works_in_the_middle_of_spreading(tmp_path):
         Operator(again).request("admin_resume")
         run(spread, "--data-dir", again.data_dir, coin.address)
         assert "part" in coin.check(again, head_of(again))["storageProof"][0]
+
+
+def test_the_command_warns_of_contracts_that_a_call_or_a_transaction_has_walked(tmp_path):
+    called, sent_to, untouched = (to_checksum_address(bytes([at]) * 20) for at in (81, 82, 83))
+    links = {hex(slot): hex(slot + 1) for slot in range(1, 601)}
+    book = {"code": "0x" + labelled("1 :next SLOAD DUP1 @next JUMPI").hex(), "storage": links}
+    alloc = json.loads(DEVNET.read_bytes())["alloc"] | dict.fromkeys(
+        (called, sent_to, untouched), book
+    )
+    flags = devnet_with(tmp_path, alloc=alloc, live_spreading=True)
+    with cluster_in(tmp_path, "producer", *flags) as producer:
+        here = "--data-dir", producer.data_dir
+        producer.rpc("eth_call", {"to": called}, "latest")
+        send(producer.web3(), HOLDERS[0], to=sent_to, gas=2_000_000, **FEES)
+        wait_for(
+            lambda: (
+                producer.rpc("qp_getCluster")["spreading"]["walked"]
+                == [called.lower(), sent_to.lower()]
+            ),
+            "the master doesn't know both walks",
+        )
+        assert f"won't spread {called.lower()}, {sent_to.lower()}" in run(spread, *here)
+        for address in called, untouched:
+            said = run(spread, *here, address)
+            assert ("warning" in said, "is spread" in said) == (address == called, True)
 
 
 def test_a_full_disk_of_a_slave_pauses_the_spreading(tmp_path):
