@@ -142,7 +142,7 @@ class Spreadings(Answer):
     candidates: list[HexRecipient]
     exempt: list[HexRecipient]
     walked: list[HexRecipient] = field(default_factory=list)
-    """Those that the node leaves plain, because their calls read long chains or very many of their slots."""
+    """The contracts that the node leaves plain, because calls read long chains or very many of their slots."""
 
 
 class Backup(Answer):

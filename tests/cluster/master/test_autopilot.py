@@ -29,9 +29,10 @@ def test_the_contracts_that_the_policy_chooses_are_spread_unless_exempt(tmp_path
     alloc = {exempt.recipient: token, busy.recipient: token}
     choices, steps = {}, []
 
-    def choose(policy, *_, **__):
+    def choose(policy, _now_ms, _topology, barred, **_):
         policy.chosen.update(choices)
         choices.clear()
+        return next((each for each in policy.chosen if each.recipient not in barred), None)
 
     monkeypatch.setattr(SpreadingPolicy, "poll", choose)
 
