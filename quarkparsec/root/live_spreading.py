@@ -6,7 +6,9 @@ root chain has the progress.
 
 from __future__ import annotations
 
+from collections import OrderedDict
 from collections.abc import Iterable, Sequence
+from itertools import islice
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock
@@ -31,6 +33,13 @@ each takes about 0.5 ms, including the compactions that it causes."""
 GAS_PER_SLOT: Final = 25_000
 """A slot costs less time than so much gas of ordinary transactions, however slow the machine is."""
 
+BUSY_CLEARING: Final = 0.6
+"""The part of those slots that a busy chain clears. That takes less than a fifth of its time."""
+
+BUSY_COPYING: Final = 0.3
+"""The part of those slots that a busy chain copies. That takes less than a tenth of its time, because work that no
+quota limits comes on top: new slots, and the changes of those that are copied already."""
+
 IDLE_FACTOR: Final = 8
 """The factor by which the minimum quota grows on an idle chain. Such a step takes about as long as a busy epoch."""
 
@@ -42,6 +51,13 @@ NOT_WITH_SAME_KEY: Final = "a chain with same_key can't spread an existing contr
 
 EXEMPT_MAX: Final = 256
 """The contracts that an operator can exempt. Every report of the cluster's health lists them."""
+
+WALK_MEMORY_MS: Final = 86_400_000
+"""A contract stays plain for a day after a call has walked it. So a daily job protects it, and one migration doesn't
+for ever."""
+
+WALKED_MAX: Final = 16_384
+"""The walked contracts that a master remembers: about 2 MB."""
 
 
 def read_exempt(reader: Reader) -> tuple[Recipient, ...]:
@@ -56,6 +72,34 @@ def exempt_batch(contracts: Iterable[bytes]) -> WriteBatch:
     return {EXEMPT_ROW: b"".join(contracts)}
 
 
+class WalkedContracts:
+    """The contracts that calls have lately walked (`state.walks`), and that the node therefore doesn't spread."""
+
+    def __init__(self) -> None:
+        self._seen_ms: Final = OrderedDict[Recipient, int]()
+        """When each was last walked, the latest last."""
+
+    def __contains__(self, contract: object) -> bool:
+        return contract in self._seen_ms
+
+    @property
+    def latest(self) -> tuple[Recipient, ...]:
+        """As many of the latest as a report of the cluster's health has room for. They are sorted, so that a further
+        walk of one of them changes no report."""
+        return tuple(sorted(islice(reversed(self._seen_ms), EXEMPT_MAX)))
+
+    def note(self, now_ms: int, contracts: Iterable[Recipient]) -> None:
+        """Record that calls have just walked `contracts`, and forget the walks that are too old or too many."""
+        seen_ms = self._seen_ms
+        for contract in contracts:
+            seen_ms[contract] = now_ms
+            seen_ms.move_to_end(contract)
+        while seen_ms and (
+            len(seen_ms) > WALKED_MAX or next(iter(seen_ms.values())) <= now_ms - WALK_MEMORY_MS
+        ):
+            seen_ms.popitem(last=False)
+
+
 class Spreader:
     """Decides in a producer when an existing contract's storage is spread over all shards, and how many slots each
     block moves."""
@@ -64,6 +108,7 @@ class Spreader:
         self._genesis: Final = genesis
         self._effects: Final = effects
         self.exempt = read_exempt(reader)
+        self.walked: Final = WalkedContracts()
         self._writing: Final[set[int]] = set()
         self.wanted: Spreading | None = None
         """A requested spreading that no block has begun yet. It begins with the next epoch in which all shards are
@@ -183,15 +228,21 @@ class Spreader:
             self.wanted = None
 
     def _quota(self, head: RootBlock, progress: Spreading) -> int:
-        """Return how many slots the next block may copy or clear, so that transactions keep more than half of the
-        time.
+        """Return how many slots the next block may copy or clear, so that they take less than a fifth of a busy
+        chain's time. A chain is calm, and gets larger steps, if its transactions take less time than such a step.
 
         All shards share the copying, but the contract's shard clears alone, while the others wait.
         """
-        least = max(QUOTA_MIN, SLOTS_PER_MS * least_interval_ms(self._genesis, head))
-        least *= IDLE_FACTOR if self._committed_ms >= (self._busy_ms or 0) + IDLE_MS else 1
-        by_time = SLOTS_PER_MS * self._interval_ms * (head.shard_count if progress.is_plain else 1)
-        return int(min(QUOTA_MAX, max(least, min(by_time, head.header.gas_used / GAS_PER_SLOT))))
+        calm = max(QUOTA_MIN, SLOTS_PER_MS * least_interval_ms(self._genesis, head))
+        calm *= IDLE_FACTOR if self._committed_ms >= (self._busy_ms or 0) + IDLE_MS else 1
+        by_gas = head.header.gas_used / GAS_PER_SLOT
+        if by_gas <= calm:
+            return int(min(QUOTA_MAX, calm))
+        part, shards = (
+            (BUSY_COPYING, head.shard_count) if progress.is_plain else (BUSY_CLEARING, 1)
+        )
+        by_time = SLOTS_PER_MS * self._interval_ms * shards
+        return int(min(QUOTA_MAX, max(QUOTA_MIN, part * min(by_time, by_gas))))
 
 
 def shards_of_step(step: Spreading | None, shard_count: int) -> list[ShardId]:

@@ -4,6 +4,7 @@ account           an account as the trie commits to it
 place             which shard this is, and so which accounts are its own
 visibility        which accounts live in a shard, and what it knows of the others
 spreading         where the slots of a spread contract are
+walks             which calls would suffer if a contract were spread
 resolving         finds the shard of an account, by following forwarding pointers
 history_contract  the account that every shard derives from the hashes of the root blocks
 
@@ -13,6 +14,7 @@ readers/          find accounts, words and codes for the journal, wherever those
 working_state     a journal with its readers, and what comes from other shards
 copies            what a run learns from a lent entry, and what goes back
 missing           what the running transaction needs of other shards
+paging            read-ahead for runs that ask other shards for one slot after another
 sealing           from an epoch's changes to the new root and the rows to write
 shard_state       the committed state, and how an epoch becomes part of it
 

@@ -6,7 +6,8 @@ missing row. Then all those rows are fetched in bulk. The next pass finds the re
 
 Only a run that has seen no placeholder produces a result, so reconnaissance changes none. The number of passes, their
 time and the rows that they fetch are limited. Afterwards the call runs with its full time limit, and requests the
-remaining rows one by one. So a chain of dependent reads costs one query for each link, and a fixed number of runs.
+remaining rows one by one. So a chain of dependent reads costs a fixed number of runs, and one query for each link
+that no page has brought (`state.paging`).
 
 A client often repeats a heavy call for each block. So the rows that its last call of the same function has read are
 fetched in bulk at the start. Within one block, its calls of a contract share a reader.
@@ -55,13 +56,19 @@ def answer_in_sandbox(
     kept, head = reader.kept, reader.snapshot.get(HEAD_KEY)
     shared = query.client, query.call.to, query.environment, reader.place, head
     last, kept.last = kept.last, None
+    is_reused = False
     if last is not None and last[0] == shared:
-        answer = _run_with_reconnaissance(chain, reader := last[1], query, start_timer)
+        reader, is_reused = last[1], True
     else:
         epoch, used = kept.used.get(function) or (reader.epoch, {})
         if epoch != reader.epoch:
             reader.prefetch(used)
+    earlier = len(reader.used)
+    try:
         answer = _run_with_reconnaissance(chain, reader, query, start_timer)
+    finally:
+        reader.note_walks(query.call.data, earlier)
+    if not is_reused:
         kept.used.put(function, (reader.epoch, reader.used.copy()))
     kept.last = (shared, reader) if reader.is_small else None
     return answer
