@@ -18,8 +18,9 @@ from quarkparsec.chain.rules import ChainRules
 from quarkparsec.root.load.divisibility import LENDER_SLAVES, contract_name, find_bottleneck
 from quarkparsec.root.load.fullness import FULL_SHARE
 from quarkparsec.root.load.gateways import PRESSED_CORES, SPARE_CORES_MIN, Saturation
-from quarkparsec.root.load.minute import SLOTS_MAX, LastMinute, Period
+from quarkparsec.root.load.minute import LastMinute, Period
 from quarkparsec.root.topology import Topology
+from quarkparsec.shard.lanes.tallies import SLOTS_MAX
 from quarkparsec.types import ShardId
 from quarkparsec.wire.load import Limit, LoadReport
 

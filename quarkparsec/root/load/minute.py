@@ -10,6 +10,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.root.load.gateways import SaturatedGateways
 from quarkparsec.root.topology import Topology
+from quarkparsec.shard.lanes.tallies import CONTRACTS_MAX, SLOTS_MAX
 from quarkparsec.types import Address, ShardId
 from quarkparsec.wire.load import (
     OTHER_CONTRACTS,
@@ -25,12 +26,6 @@ WINDOW_MS: Final = 60_000
 
 BUCKET_MS: Final = 1_000
 """The time that one bucket covers: short enough to tell a burst from the quiet time around it."""
-
-CONTRACTS_MAX: Final = 32
-"""How many contracts a bucket counts by name. The calls of the least busy ones are summed up as OTHER_CONTRACTS."""
-
-SLOTS_MAX: Final = 64
-"""How many contended slots a bucket keeps. A slot that is dropped took too little time to be a bottleneck."""
 
 BURST_MS_MIN: Final = 2_000
 """A load is judged over at least this time, so that one slow call or one pause of a slave decides nothing."""

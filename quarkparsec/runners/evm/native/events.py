@@ -15,11 +15,11 @@ from quarkparsec.runners.evm.native.table import SLOT, Table
 
 STORED, STORED_TRANSIENTLY, TOUCHED, TRIED_TO_STORE, WARMED, TRIED_TO_ACCESS = range(6)
 """The kinds of events. The first four are changes, which are applied to the journal in their order."""
+LOGGED, CALLED, UNDONE = range(6, 9)
 
 WALK_EVENTS_MIN: Final = 32
 """A call with fewer events is no walk (`state.walks`). The number is repeated here, because the cache of machine code
 doesn't notice a change in another package."""
-LOGGED, CALLED, UNDONE = range(6, 9)
 
 EVENTS_MAX: Final = 1_024
 """With more events, the host flushes before its next instruction."""
