@@ -1,7 +1,8 @@
 """Runs a leg's calls in batches, ahead of the pass that goes through them one by one.
 
 A run that was made ahead only counts if the words that it has seen are there when the pass reaches its call. So a
-batch can cost time, but never changes a result. Batches grow while their runs are used, and shrink otherwise.
+batch can cost time, but never changes a result. A wasted run costs more than a batch saves on a used one. So a
+batch is half as long as the series of calls before it that have all needed a run.
 """
 
 from __future__ import annotations
@@ -25,36 +26,36 @@ class RunsAhead:
         self._runs: dict[Hash32, WordRun] = {}
         self._ms_per_gas = 0.0
         """The time of the last batch, for each unit of gas that its calls have used."""
-        self._used = 0
-        """How many runs of the last batch were used."""
+        self._streak = self._next_index = 0
+        """How many calls in a row have run without a wasted run, and the position of the call that would follow."""
         self.wasted = 0
         """How many runs of all batches weren't used."""
 
     def clear(self) -> None:
         """Drop the remaining runs. Call this between two passes: codes and barred keys change then."""
         self.wasted += len(self._runs)
-        self._runs, self._used = {}, 0
+        self._runs, self._streak = {}, 0
 
     def has(self, call: Transaction) -> bool:
         """Return whether `call` has been run ahead, so that its time is spent already."""
         return call.hash in self._runs
 
     def run(
-        self, call: Transaction, next_calls: Callable[[], Iterator[Transaction]]
+        self, index: int, call: Transaction, next_calls: Callable[[], Iterator[Transaction]]
     ) -> tuple[WordRun, float]:
         """Return a run of `call` on the table's words, to which its amounts are added, and the time that it took.
 
-        The caller must have checked the sender's nonce and balance, and begun to time the call. `next_calls` yields
-        `call` and those that may run after it.
+        The caller must have checked the sender's nonce and balance, and begun to time the call. `index` is the
+        call's position in the leg. `next_calls` yields `call` and those that may run after it.
         """
         runner, run = self._runner, self._runs.get(call.hash)
         if run is None or not run.seen.items() <= runner.table.words.items():
-            size = 2 * (self._used - len(self._runs))
-            self.clear()
-            if size > 1:
+            if self._runs or index != self._next_index:
+                self.clear()
+            if (size := self._streak // 2) > 1:
                 self._run_batch([*islice(next_calls(), size)])
             run = self._runs.get(call.hash)
-        self._used += 1
+        self._streak, self._next_index = self._streak + 1, index + 1
         if run is None or run.done is None:
             return runner.run(call), self._time.run_ms
         del self._runs[call.hash]
