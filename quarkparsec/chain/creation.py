@@ -36,7 +36,12 @@ def create_address(creator: Recipient, nonce: int) -> Recipient:
 
 def create2_address(creator: Recipient, salt: int, initcode: bytes) -> Recipient:
     """Return the address of a contract made by CREATE2 (EIP-1014)."""
-    return Recipient(keccak(b"\xff" + creator + salt.to_bytes(32, "big") + keccak(initcode))[12:])
+    return Recipient(keccak(create2_preimage(creator, salt, initcode))[12:])
+
+
+def create2_preimage(creator: Recipient, salt: int, initcode: bytes) -> bytes:
+    """Return what CREATE2 hashes for an address: 0xff ‖ creator ‖ salt ‖ the init code's hash."""
+    return b"\xff" + creator + salt.to_bytes(32, "big") + keccak(initcode)
 
 
 KeyChoice = Literal["random", "recipient", "network"]

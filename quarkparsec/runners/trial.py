@@ -33,7 +33,7 @@ class Trial(NamedTuple):
     out_of_time: OutOfTime | None = None
     """The time limit of a trace. In a block, only gas limits the run."""
     hashed: dict[int, bytes] | None = None
-    """A dict that collects the short inputs that the run hashes, by their hashes (`prediction`)."""
+    """A dict that collects the inputs that the run hashes, by their hashes (`prediction`)."""
 
 
 FIRST_TRIAL: Final = Trial()

@@ -41,7 +41,7 @@ _allow_deep_calls()
 
 
 def watch_hashes(world: World, hashed: dict[int, bytes] | None) -> None:
-    """Make `world` record the short inputs of its hashes in `hashed`, unless that is None. This selects the plain
+    """Make `world` record the inputs of its hashes in `hashed`, unless that is None. This selects the plain
     interpreter, because machine code doesn't report them."""
     if hashed is not None:
         world.hashed, world.run = hashed, run

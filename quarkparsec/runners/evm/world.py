@@ -14,7 +14,6 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.evm.destinations import Destinations
 from quarkparsec.runners.evm.rules import Rules
-from quarkparsec.runners.prediction import PREIMAGE_BYTES_MAX
 from quarkparsec.state.journal import Journal
 from quarkparsec.types import Hash32, Recipient
 
@@ -89,7 +88,7 @@ class World:
         self.stubs: list[Recipient] = []
         """Contracts with other shard keys, whose code the transaction saw as a stub (`contract_rule`)."""
         self.hashed: dict[int, bytes] | None = None
-        """The short inputs that were hashed, by their hashes, if they are recorded (`runners.prediction`)."""
+        """The inputs that were hashed, by their hashes, if they are recorded (`runners.prediction`)."""
         self.has_access_list = False
         self.spreads = False
         """Whether the access list asks for new contracts to be spread."""
@@ -123,11 +122,11 @@ class World:
         del self.destroyed[destroyed:]
 
     def hash(self, data: bytes) -> int:
-        """Compute KECCAK256 of `data` outside of machine code. Short preimages are recorded if `hashed` is set,
+        """Compute KECCAK256 of `data` outside of machine code. Preimages are recorded if `hashed` is set,
         because their hashes are often slots or addresses.
         """
         hashed, preimages = int.from_bytes(keccak(data), "big"), self.hashed
-        if preimages is not None and len(data) <= PREIMAGE_BYTES_MAX:
+        if preimages is not None:
             preimages[hashed] = bytes(data)
         return hashed
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
-from quarkparsec.chain.creation import create2_address, create_address
+from quarkparsec.chain.creation import create2_address, create2_preimage, create_address
 from quarkparsec.limits import (
     ACCOUNT_NONCE_MAX,
     CALL_DEPTH_MAX,
@@ -46,7 +46,11 @@ def create2(frame: Frame) -> None:
     """CREATE2 (EIP-1014)."""
     value, start, size, salt = frame.stack_pop_ints(4)
     initcode = _initcode(frame, start, size, INITCODE_WORD_GAS + HASH_WORD_GAS)
-    _create(frame, create2_address(frame.msg.storage_address, salt, initcode), value, initcode)
+    world, creator = frame.state, frame.msg.storage_address
+    if world.hashed is not None:  # a study derives the address from these
+        world.hash(initcode)
+        world.hash(create2_preimage(creator, salt, initcode))
+    _create(frame, create2_address(creator, salt, initcode), value, initcode)
 
 
 def has_collision(world: World, recipient: Recipient) -> bool:
