@@ -4,6 +4,8 @@ A batch locks all that its transactions are predicted to need of other shards, t
 Then they run one after the other on that loan, and one commit returns what they have changed. So a batch takes the
 same few messages for each lender, however many transactions it has, as in Calvin and Aria.
 
+Before a batch locks, the `scout` finds the addresses at which its calls of factories will create contracts.
+
 A transaction that lacks something, or meets an older ticket, is left to the next batch with the later ones of its
 sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the lenders' queues.
 
@@ -20,6 +22,7 @@ Each submitting shard gets the lane's time budget, counted from the arrival of i
 from __future__ import annotations
 
 from collections import Counter, deque
+from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import chain
 from typing import Final, NamedTuple
@@ -34,12 +37,15 @@ from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.frame_keys import likely_lookups
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.tickets.decider import Decider, Decision
+from quarkparsec.shard.lanes.tickets.factories import Factory
 from quarkparsec.shard.lanes.tickets.loan import Loan, Wanted
+from quarkparsec.shard.lanes.tickets.scout import Scout, worth_scouting
 from quarkparsec.shard.lanes.tickets.task import Task
 from quarkparsec.shard.lanes.worklist import Worklist
+from quarkparsec.state.place import Place
 from quarkparsec.state.word_table import WordTable
 from quarkparsec.types import Recipient, ShardId
-from quarkparsec.wire.lanes import Obstacle, Outgoing, Submit, SubmitResponse
+from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Submit, SubmitResponse
 
 BATCH_MAX: Final = 256
 """Transactions of one batch: enough to make its messages cheap, few enough to run in a fraction of the lane."""
@@ -86,15 +92,21 @@ class Batch:
 
     calls: deque[WaitingCall]
     """The transactions that are still to run."""
-    left_ms: float
-    """The time that the block had left for light calls when the batch was formed."""
+    left_ms: Sequence[float] = ()
+    """By kind, the time that the block had left when the batch began to scout, or to lock."""
+    scout: Scout | None = None
+    """Set until the batch asks for its locks, if any call is to be scouted."""
+    unscouted: deque[tuple[Task, Factory]] = field(default_factory=deque)
+    scouted: dict[Task, Needs] = field(default_factory=dict)
+    """What the scout has found for each call so far."""
     loan: Loan | None = None
     held_back: set[Sender] = field(default_factory=set)
     """The senders whose next transaction wasn't executed."""
     executed: int = 0
     missed_again: int = 0
-    has_new_submission: bool = False
-    """Whether a submission has arrived since the batch was formed."""
+    """How many calls have missed although an earlier run, or the scout, had looked for their needs."""
+    has_newcomer: bool = False
+    """Whether a shard's first submission has arrived since the batch was formed."""
 
 
 class Batcher:
@@ -160,6 +172,8 @@ class Batcher:
             for numbered in enumerate(item.transactions)
         ]
         self._decider.screen(tasks)
+        if self._batch is not None and source not in self._deadlines_ms:
+            self._batch.has_newcomer = True
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
         submission = Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
@@ -168,8 +182,6 @@ class Batcher:
         ]
         # The shards alternate, and those come first that the last blocks had no time for.
         self._waiting.sort(key=lambda call: (call.task.index, -call.task.submitted.delays))
-        if self._batch is not None:
-            self._batch.has_new_submission = True
         return []
 
     def advance(self, now_ms: int) -> list[Outgoing]:
@@ -177,6 +189,11 @@ class Batcher:
         outgoing, wounds = list[Outgoing](), list[Outgoing]()
         while True:
             agent, batch = self._agent, self._batch
+            if agent is not None and batch is not None and batch.scout is not None:
+                if not self._scout(batch, batch.scout):
+                    break
+                outgoing += self._lock(now_ms, batch, agent)
+                continue
             if agent is not None and batch is not None and agent.stage is AgentStage.EXECUTING:
                 if not self._run(batch, agent, wounds):
                     break
@@ -198,8 +215,8 @@ class Batcher:
     # --- a batch
 
     def _begin(self, now_ms: int) -> list[Outgoing]:
-        """Form the next batch, and return the lock requests for it. If no transaction can run, release the ticket
-        instead.
+        """Form the next batch, and return the lock requests for it, unless it must scout first. If no transaction can
+        run, release the ticket instead.
         """
         self._batch = None
         self._refuse_expired(now_ms)
@@ -210,15 +227,22 @@ class Batcher:
         if agent is None:
             self._refuse_expired(now_ms, Obstacle.NO_ROOM)  # all tickets are used
             return []
-        calls, wanted = self._select_calls(agent.ticket)
+        calls = self._select_calls(agent.ticket)
         if not calls:
             return agent.release(now_ms)
-        self._batch = Batch(calls, self._time.left_ms(Kind.LIGHT))
-        deadline_ms = max(call.submission.deadline_ms for call in calls)
-        return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
+        self._batch = batch = Batch(calls)
+        caches, router = self._caches, self._lane_router
+        chosen = worth_scouting([call.task for call in calls], caches.factories)
+        if not chosen:
+            return self._lock(now_ms, batch, agent)
+        place = Place(router.shard_id, router.shard_count)
+        batch.scout = Scout(self._draft, place, caches.stale)
+        batch.unscouted.extend(chosen.items())
+        batch.left_ms = [*map(self._time.left_ms, Kind)]
+        return []
 
-    def _select_calls(self, ticket: int) -> tuple[deque[WaitingCall], Wanted]:
-        """Choose the next batch's transactions, and return them with the locks that they are predicted to need."""
+    def _select_calls(self, ticket: int) -> deque[WaitingCall]:
+        """Choose the next batch's transactions."""
         calls, wanted = deque[WaitingCall](), Wanted(self._lane_router)
         held_back: set[Sender] = set()
         # The submission that arrives first mustn't fill the block, so each gets half of what is left.
@@ -235,15 +259,44 @@ class Batcher:
             else:
                 calls.append(call)
                 shares[call.submission] -= task.submitted.gas_limit
+        return calls
+
+    def _scout(self, batch: Batch, scout: Scout) -> bool:
+        """Let `scout` find the needs of the calls of `batch` that are due. Return False if it has paused.
+
+        The real runs take longer, and what is scouted for a call that doesn't run is lost. So once a quarter of the
+        remaining time is used, the batch ends before the next call.
+        """
+        self.is_paused, count, time = False, len(batch.unscouted), self._time
+        while batch.unscouted and self._decider.can_read:
+            task, factory = batch.unscouted[0]
+            if batch.scouted and 4 * time.left_ms(task.kind) < 3 * batch.left_ms[task.kind]:
+                while batch.calls.pop().task is not task:
+                    pass
+                break
+            if len(batch.unscouted) < count and self._pauses():
+                return False
+            time.switch_to(task.kind)
+            batch.scouted[task] = scout.needs(task, factory)
+            batch.unscouted.popleft()
+        batch.scout = None
+        return True
+
+    def _lock(self, now_ms: int, batch: Batch, agent: Agent) -> list[Outgoing]:
+        """Return the requests for the locks that `batch` is known or predicted to need."""
         shard, context = self._draft.state.shard, self._draft.context
-        table = WordTable(shard, self._caches.stale, {})
-        for task, _, _ in calls:
+        wanted, table = Wanted(self._lane_router), WordTable(shard, self._caches.stale, {})
+        for task, _, _ in batch.calls:
+            wanted.add(task.needs, task.places)
+        for task, _, _ in batch.calls:
             task.predicted = self._caches.predictor.needs(transaction := task.transaction, table)
-            wanted.suggest(task.predicted)
+            wanted.suggest([*task.predicted, *batch.scouted.get(task, ())])
             if transaction.to is None or transaction.to in context.everywhere:
                 wanted.suggest(likely_lookups(shard, transaction, context))
         self._has_guessed = bool(table.guessed)
-        return calls, wanted
+        batch.left_ms = [*map(self._time.left_ms, Kind)]
+        deadline_ms = max(call.submission.deadline_ms for call in batch.calls)
+        return self._broker.lock(now_ms, agent, wanted.by_shard(), deadline_ms)
 
     def _run(self, batch: Batch, agent: Agent, wounds: list[Outgoing]) -> bool:
         """Run the remaining transactions of `batch`, whose locks `agent` holds. Messages to wounded tickets go into
@@ -253,10 +306,8 @@ class Batcher:
         """
         loan = batch.loan or self._open_loan(batch, agent)
         self.is_paused, count = False, len(batch.calls)
-        slice_ms = SLICE_MS if self.has_borrowers else self._lone_slice_ms
         while batch.calls and not self._ends_early(batch):
-            if self._time.job_ms >= slice_ms and len(batch.calls) < count:
-                self.is_paused, self._lone_slice_ms = True, min(2 * slice_ms, LONE_SLICE_MS_MAX)
+            if len(batch.calls) < count and self._pauses():
                 return False
             if not self._try(batch, batch.calls[0], agent, loan, wounds):
                 self._decider.end_leg(loan)
@@ -264,6 +315,13 @@ class Batcher:
             batch.calls.popleft()
         self._decider.end_leg(loan)
         return True
+
+    def _pauses(self) -> bool:
+        """Pause the batch if its slice of time is over, and return whether it is."""
+        slice_ms = SLICE_MS if self.has_borrowers else self._lone_slice_ms
+        if self._time.job_ms >= slice_ms:
+            self.is_paused, self._lone_slice_ms = True, min(2 * slice_ms, LONE_SLICE_MS_MAX)
+        return self.is_paused
 
     def _try(
         self, batch: Batch, call: WaitingCall, agent: Agent, loan: Loan, wounds: list[Outgoing]
@@ -290,18 +348,18 @@ class Batcher:
         batch.held_back.add(sender)
         self._work.tickets.retries += decision is not Decision.REFUSED
         if decision is Decision.MISSED:
-            batch.missed_again += has_missed
+            batch.missed_again += has_missed or task in batch.scouted
             self._note_miss(task)
         return True
 
     def _ends_early(self, batch: Batch) -> bool:
         """Return whether to end `batch` before its last transaction: too many have missed for a second time, or it
-        has used half of the remaining time while a newer submission waits.
+        has used half of the remaining time while a shard waits that has had no batch yet.
         """
         if (
-            batch.has_new_submission
+            batch.has_newcomer
             and batch.executed
-            and 2 * self._time.left_ms(Kind.LIGHT) < batch.left_ms
+            and 2 * self._time.left_ms(Kind.LIGHT) < batch.left_ms[Kind.LIGHT]
         ):
             return True
         return batch.missed_again > batch.executed + 1
@@ -350,9 +408,10 @@ class Batcher:
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None
-        # Remember the new words, so that the next predictions continue from them.
+        # Remember the new words, so that the next predictions continue from them. A copy with code is a new contract,
+        # and a factory's children would only push the contracts that are in use out of the cache.
         for writes in chain(*batch.loan.writes.values()):
-            for copy in writes.returned:
+            for copy in [copy for copy in writes.returned if not copy.code]:
                 self._caches.stale.remember(copy)
         return agent.commit(now_ms, self._locks.position, batch.loan.writes)
 

@@ -36,7 +36,9 @@ from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.legs import can_share_leg, end_leg, include_in_leg, run_in_leg
+from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.quarantine import ALWAYS_FAILS, Ruling
+from quarkparsec.shard.lanes.tickets.factories import Factory
 from quarkparsec.shard.lanes.tickets.loan import Loan
 from quarkparsec.shard.lanes.tickets.participant import Participant
 from quarkparsec.shard.lanes.tickets.task import Task
@@ -90,6 +92,11 @@ class Decider:
         self._leg: ExecutionLeg | None = None
         """The position and the ticket of the leg that the next transaction joins."""
 
+    @property
+    def can_read(self) -> bool:
+        """Whether the draft's state can be read. While an escalation fetches, it is in the middle of a transaction."""
+        return LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values()
+
     def obstacle_to(self, task: Task) -> Obstacle | None:
         """Return why the block can no longer take `task`, for lack of time or gas; None if it can. That saves locking
         for it.
@@ -108,8 +115,7 @@ class Decider:
         """Before anything is locked, refuse the `tasks` whose contracts have other shard keys, and those that the
         quarantine holds back.
         """
-        # The journal is in the middle of a transaction while an escalation fetches.
-        can_read = LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values()
+        can_read = self.can_read
         for task in tasks:
             if not (can_read and self._reroute(task)):
                 self._quarantine(task)
@@ -224,6 +230,7 @@ class Decider:
         if is_first or not task.has_missed:
             task.count_misses(misses)
         task.miss(loan.used(self._draft.accessed_by(task.transaction)), lacking)
+        self._note_creation(task)
         if task.kind is not Kind.IN_TURN:
             self._after_miss(task, is_costly=misses > 1)
         return Decision.MISSED if task.refusal is None else Decision.REFUSED
@@ -294,6 +301,14 @@ class Decider:
         """
         away = loan.away - {task.transaction.sender} if self._draft.context.checks_places else ()
         return tuple([Need(recipient, home_key(recipient)) for recipient in sorted(away)])
+
+    def _note_creation(self, task: Task) -> None:
+        """If the run of `task` that has just missed has created a contract, have such calls scouted from now on."""
+        if newborn := self._draft.journal.newborn:
+            task.child, function = newborn[0].recipient, function_of(task.transaction)
+            factory = self._caches.factories.get(function) or Factory()
+            factory.count(is_right=False)
+            self._caches.factories.put(function, factory)
 
     def _after_miss(self, task: Task, *, is_costly: bool) -> None:
         """Refuse `task` after a miss if the next batch shouldn't retry it: a shard that it needs is unreachable, it

@@ -45,6 +45,8 @@ class Task:
         """The keys that the last abandoned run has lacked."""
         self.has_changed_path = False
         """Whether the last abandoned run needed none of the slots that the run before it had lacked."""
+        self.child: Recipient | None = None
+        """The address of the first contract that the last abandoned run has created."""
         self.is_executed = False
         self.predicted: list[Need] = []
         """The keys that the predictor has named for the transaction's last batch."""
