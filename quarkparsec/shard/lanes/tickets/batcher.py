@@ -16,7 +16,8 @@ continues, they are left to a lock `escalation`, where each takes a round trip i
 A batch pauses every few milliseconds. Otherwise the batches of other shards would wait for their locks here until it
 is over, and the shards would run one after the other.
 
-Each submitting shard gets the lane's time budget, counted from the arrival of its first submission.
+Each submitting shard gets the lane's time budget, counted from the arrival of its first submission. That of this
+shard itself counts from the lane's beginning, so that calls which move here late don't make the lane longer.
 """
 
 from __future__ import annotations
@@ -95,8 +96,8 @@ class Batch:
     left_ms: Sequence[float] = ()
     """By kind, the time that the block had left when the batch began to scout, or to lock."""
     scout: Scout | None = None
-    """Set until the batch asks for its locks, if any call is to be scouted."""
     unscouted: deque[tuple[Task, Factory]] = field(default_factory=deque)
+    """The calls that are still to be scouted. The batch asks for its locks once there are none."""
     scouted: dict[Task, Needs] = field(default_factory=dict)
     """What the scout has found for each call so far."""
     loan: Loan | None = None
@@ -153,6 +154,10 @@ class Batcher:
         """By contract, how many of its calls have missed because their slots changed, minus those that were executed
         later."""
 
+    def start(self, now_ms: int) -> None:
+        """Begin this shard's own time in the lane, unless it has begun."""
+        self._deadlines_ms.setdefault(self._lane_router.shard_id, now_ms + self._lane_ms)
+
     def wake_ms(self, now_ms: int) -> int | None:
         """Return the earliest deadline of the transactions that other tickets block; None if there are none, or a
         batch is open.
@@ -166,14 +171,14 @@ class Batcher:
         if (source, item.number) in self._answers:
             answer = self._answers[source, item.number]
             return [] if answer is None else [(source, answer)]
+        if self._batch is not None and all(known != source for known, _ in self._answers):
+            self._batch.has_newcomer = True
         self._answers[source, item.number] = None
         tasks = [
             Task(*numbered, self._draft.context.chain_id)
             for numbered in enumerate(item.transactions)
         ]
         self._decider.screen(tasks)
-        if self._batch is not None and source not in self._deadlines_ms:
-            self._batch.has_newcomer = True
         deadline_ms = self._deadlines_ms.setdefault(source, now_ms + self._lane_ms)
         submission = Submission(source, item.number, tasks, deadline_ms)
         self._open.append(submission)
@@ -189,7 +194,7 @@ class Batcher:
         outgoing, wounds = list[Outgoing](), list[Outgoing]()
         while True:
             agent, batch = self._agent, self._batch
-            if agent is not None and batch is not None and batch.scout is not None:
+            if agent is not None and batch is not None and batch.scout and batch.unscouted:
                 if not self._scout(batch, batch.scout):
                     break
                 outgoing += self._lock(now_ms, batch, agent)
@@ -279,7 +284,7 @@ class Batcher:
             time.switch_to(task.kind)
             batch.scouted[task] = scout.needs(task, factory)
             batch.unscouted.popleft()
-        batch.scout = None
+        batch.unscouted.clear()
         return True
 
     def _lock(self, now_ms: int, batch: Batch, agent: Agent) -> list[Outgoing]:
@@ -391,9 +396,10 @@ class Batcher:
                 self._caches.stale.remember(copy)
         # If the real words lead to other slots than were locked, a run would only miss.
         table = WordTable(self._draft.state.shard, self._caches.stale, {})
-        for task, _, sender in batch.calls if self._has_guessed else ():
+        outdated = batch.scouted if batch.scout and batch.scout.is_outdated() else {}
+        for task, _, sender in batch.calls if self._has_guessed or outdated else ():
             needs = self._caches.predictor.needs(task.transaction, table)
-            if needs != task.predicted and not task.was_postponed:
+            if (needs != task.predicted or task in outdated) and not task.was_postponed:
                 task.was_postponed = True
                 batch.held_back.add(sender)
         batch.loan = Loan(agent.locks, agent.copies)

@@ -90,6 +90,7 @@ class TicketLane:
         messages for other shards.
         """
         self._now_ms = now_ms
+        self._batcher.start(now_ms)
         inbox, outbox = deque(items), list[Outgoing]()
         self._route(self._submitter.submit(now_ms), inbox, outbox)
         while True:

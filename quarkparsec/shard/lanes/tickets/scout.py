@@ -85,6 +85,8 @@ class Scout:
         self._stale: Final = stale
         self._journal: Final = _ScratchJournal(draft, place, stale)
         self._tried: Final[set[Factory]] = set()
+        self._borrowed_words: Final[dict[bytes, int]] = {}
+        """The stale nonces and words of other shards from which patterns have begun."""
 
     def needs(self, task: Task, factory: Factory) -> Needs:
         """Return what `task`, a call of `factory`, needs after the earlier calls. Some keys may be this shard's, and
@@ -92,7 +94,7 @@ class Scout:
         """
         journal = self._journal
         guess = factory.pattern and factory.pattern.guess(
-            task.transaction, journal.word, self._key_of
+            task.transaction, self._word, self._key_of
         )
         if guess and factory.is_trusted:
             journal.assume(guess.advanced)
@@ -107,6 +109,22 @@ class Scout:
                 factory.pattern, factory.study_at = self._study(task), 2 * factory.wrong
         # The run doesn't report what the guess has read before it.
         return found + guessed
+
+    def is_outdated(self) -> bool:
+        """Return whether a pattern has begun from a stale copy that has since been replaced with another value, as
+        when another shard has used the factory.
+        """
+        if not self._borrowed_words:
+            return False
+        journal = _ScratchJournal(self._draft, self._place, self._stale)
+        return any(journal.word(key) != word for key, word in self._borrowed_words.items())
+
+    def _word(self, key: bytes) -> int:
+        """Supply a pattern with the nonce or the stored word `key`, as the earlier calls have left it."""
+        word = self._journal.word(key)
+        if self._journal.accounts.is_placeholder(Recipient(key[:RECIPIENT_BYTES])):
+            self._borrowed_words.setdefault(key, word)
+        return word
 
     def _key_of(self, recipient: Recipient) -> ShardKey:
         """Return the shard key under which `recipient` is known or last seen to be a contract; else its home key."""

@@ -29,13 +29,21 @@ from msgspec.structs import replace
 from quarkparsec.broker.broker import TicketEnding
 from quarkparsec.chain.decoded_fields import fields_of
 from quarkparsec.limits import RESEND_MS, TRANSACTION_BYTES_MAX
-from quarkparsec.shard.candidate import DELAYS_MAX, Candidate, Finding, Kind, Stage, kind_of
+from quarkparsec.shard.candidate import (
+    DELAYS_MAX,
+    Candidate,
+    Finding,
+    Kind,
+    Stage,
+    kind_by_gas,
+    kind_of,
+)
 from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.lane_router import LaneRouter
 from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.tickets.batcher import BATCH_MAX
 from quarkparsec.shard.lanes.worklist import Worklist
-from quarkparsec.types import Recipient, ShardId
+from quarkparsec.types import Hash32, Recipient, ShardId
 from quarkparsec.wire.lanes import (
     NotExecuted,
     Obstacle,
@@ -54,6 +62,9 @@ ALWAYS_NEW: Final = (
 )
 
 _NEED_BYTES: Final = 64
+_LIGHT: Final = (
+    Kind.LIGHT
+)  # an enum's attributes are slow to read, and a backlog is searched for each submission
 _ENDINGS: Final = {
     Obstacle.INVALID: TicketEnding.INVALID,
     Obstacle.NEEDS_TURN: TicketEnding.NEEDS_TURN,
@@ -94,6 +105,8 @@ class Submitter:
         self._executed: Final = Counter[tuple[ShardId, Kind]]()
         """How many transactions of each kind a destination has executed for this shard."""
         self._escalating_senders: Final = deque[Recipient]()
+        self._overflowed: Final[dict[Hash32, Candidate]] = {}
+        """The calls that have moved to this shard for this block, as they were before."""
 
     def _enqueue_all(self) -> None:
         """Queue each sender of deferred transactions for its destination, or for the lock escalation. Ranked senders
@@ -169,7 +182,9 @@ class Submitter:
         for refusal in answer.refusals:
             candidate = sent.candidates[refusal.index]
             sender = candidate.transaction.sender
-            is_late = refusal.obstacle is Obstacle.OUT_OF_TIME and sender not in put_off
+            is_late = refusal.obstacle is Obstacle.OUT_OF_TIME
+            self._busy.update([source] * (is_late and _is_plain_call(candidate)))
+            is_late = is_late and sender not in put_off
             if sender in returned or (is_late and self._can_overflow(candidate, source)):
                 self._work.deferred[sender].insert(returned[sender], candidate)
                 returned[sender] += 1
@@ -261,19 +276,19 @@ class Submitter:
             line = senders or again
             queue = self._work.deferred[line[0]]
             transaction = queue[0].transaction
+            if _is_plain_call(queue[0]) and not is_turn and (calls := calls - 1) < 0:
+                later += [line.popleft()] * (line is senders)
+                continue
             more = len(transaction.raw) + _NEED_BYTES * (2 + len(queue[0].needs))
             if chosen and size + more > SUBMISSION_BYTES_MAX:
                 break
             line.popleft()
-            if _is_plain_call(queue[0]) and not is_turn and (calls := calls - 1) < 0:
-                later += [transaction.sender] * (line is senders)
-                continue
             if transaction.gas_limit > self._gas_left[destination]:
                 if line is senders:  # otherwise the sender's earlier call must be answered first
                     self._overflow(transaction.sender, destination)
                 continue
             gas, size = gas - transaction.gas_limit, size + more
-            chosen.append(queue.pop(0))
+            chosen.append(self._moved_to(destination, queue.pop(0)))
             is_alike = (
                 takes_tickets(queue, router) and router.destination_of(queue[0]) == destination
             )
@@ -281,6 +296,13 @@ class Submitter:
                 again.append(transaction.sender)
         senders.extendleft(reversed(later))
         return chosen
+
+    def _moved_to(self, destination: ShardId, candidate: Candidate) -> Candidate:
+        """Return `candidate` as it is submitted to `destination`: under its sender's key, if it has overflowed."""
+        if self._lane_router.destination_of(candidate) == destination:
+            return candidate
+        self._overflowed[candidate.transaction.hash] = candidate
+        return candidate.pinned(candidate.transaction.origin_key)
 
     def _overflow(self, sender: Recipient, destination: ShardId) -> None:
         """Handle a `sender` whose next transaction doesn't fit into `destination` in this block.
@@ -290,21 +312,21 @@ class Submitter:
         """
         queue = self._work.deferred[sender]
         if self._can_overflow(queue[0], destination):
-            queue[0] = queue[0].pinned(queue[0].transaction.origin_key)
             self._ready[self._lane_router.shard_id].append(sender)
         else:
             queue.clear()
 
     def _can_overflow(self, candidate: Candidate, destination: ShardId) -> bool:
-        """Return whether `candidate` may run in this shard instead of `destination`, whose block lacks the gas for
-        it.
+        """Return whether `candidate` may run in this shard instead of `destination`, whose block lacks the gas or
+        the time for it.
 
         That holds for a call of a factory (barred from sums) whose new contracts go to their homes, wherever it runs.
         """
         call = candidate.transaction
+        is_late = destination in self._busy and _is_plain_call(candidate)
         return (
             destination != self._lane_router.shard_id
-            and call.gas_limit > self._gas_left[destination]
+            and (is_late or call.gas_limit > self._gas_left[destination])
             and self._fallbacks.get(function_of(call)) is Fate.BARRED
             and self._draft.context.creates_at_home(call)
             and not (candidate.is_pinned or candidate.stage)
@@ -336,6 +358,10 @@ class Submitter:
         candidate = sent.candidates[refusal.index]
         transaction, obstacle = candidate.transaction, refusal.obstacle
         self._work.deferred[transaction.sender].clear()
+        if obstacle is Obstacle.OUT_OF_TIME and transaction.hash in self._overflowed:
+            # If it stayed here, the next block would borrow the factory while its own shard still has room.
+            candidate = self._overflowed[transaction.hash]
+            source = self._lane_router.destination_of(candidate)
         if candidate.wants_turn:
             self._work.ask_for_turn()
         known = _with_findings(candidate, refusal)
@@ -346,7 +372,6 @@ class Submitter:
             if sent.item.is_turn and not refusal.index:
                 known = _after_escalation(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
-            self._busy.update([source] * _is_plain_call(candidate))
             known = _late(known, is_served=self._executed[source, kind_of(transaction)] > 0)
         elif obstacle is Obstacle.NO_ROOM and not is_behind:
             known = _without_room(known)
@@ -368,7 +393,7 @@ class Submitter:
 
 
 def _is_plain_call(candidate: Candidate) -> bool:
-    return kind_of(candidate.transaction) is Kind.LIGHT and not candidate.is_ranked
+    return kind_by_gas(candidate.transaction.gas_limit) is _LIGHT and not candidate.stage
 
 
 def _alternating(ranked: Sequence[Recipient], senders: Iterable[Recipient]) -> list[Recipient]:

@@ -1,5 +1,7 @@
 """A running batch pauses, so that its shard answers other shards and shares its time with them."""
 
+import pytest
+
 from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
 from quarkparsec.shard.lanes.tickets.batcher import SLICE_MS
@@ -9,7 +11,9 @@ from tests.broker.lock_keys import write
 from tests.shard.four_shards import PEOPLE, sign
 from tests.shard.lanes.tickets.deciding import (
     COUNTING,
+    DEADLINE_MS,
     FROM,
+    HERE,
     LOCAL,
     OTHER_SHARD,
     TICKET,
@@ -83,3 +87,20 @@ def test_a_batch_leaves_half_of_the_time_to_a_submission_that_comes_later():
     shard.finish()
     raws = [entry.raw for entry in shard.draft.entries]
     assert raws.index(late.raw) == ROOM // 2 + 1
+
+
+def test_a_batch_leaves_no_time_to_a_shard_that_has_had_a_batch():
+    shard, late = SlowShard(2 * ROOM), sign(PEOPLE[1][1], 0, COUNTING, gas_limit=60_000)
+    call = lanes.Submitted(late.raw, late.sender, 60_000, home_key(COUNTING), write(late.sender))
+    shard.job((FROM, lanes.Submit(2, (call,))))
+    shard.finish()
+    assert len(shard.sent(lanes.CommitTicket)) == 1
+
+
+@pytest.mark.parametrize(("now_ms", "executed"), [(DEADLINE_MS - 1, 1), (DEADLINE_MS, 0)])
+def test_the_time_for_a_shards_own_calls_counts_from_the_beginning_of_the_lane(now_ms, executed):
+    shard = Shard()
+    shard.step()
+    shard.now_ms = now_ms
+    shard.step((HERE, lanes.Submit(1, (submitted(COUNTING),))))
+    assert len(shard.draft.entries) == executed

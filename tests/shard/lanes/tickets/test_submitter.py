@@ -74,6 +74,27 @@ def test_calls_of_a_full_factory_move_to_their_senders_shard_in_the_order_of_the
     assert submitter.is_idle
 
 
+@pytest.mark.parametrize("at_home", [True, False])
+def test_calls_that_a_factory_has_no_time_for_move_for_that_block_only(at_home):
+    shards, caches = FourShards({contract_at(1): COUNTER}), LaneCaches()
+    state, context = shards.states[0], shards.context()._replace(children_at_home=at_home)
+    work = Worklist(BlockDraft(context.working_state(state, state.place), context))
+    calls = [shards.candidate(sign(each, 0, contract_at(1), gas_limit=GAS)) for each in PEOPLE[0]]
+    for call in calls:
+        work.defer(call)
+    caches.fallbacks[function_of(calls[0].transaction)] = Fate.BARRED
+    submitter = Submitter(work, LaneRouter(0, 4, frozenset(range(4))), 200, caches)
+    sent = []
+    while outgoing := submitter.submit(0):
+        ((destination, item),) = outgoing
+        sent.append((destination, len(item.transactions)))
+        late = range(1, len(item.transactions))
+        refusals = tuple([NotExecuted(index, Obstacle.OUT_OF_TIME) for index in late])
+        submitter.receive(destination, SubmitResponse(item.number, 10**7, refusals))
+    assert sent == ([(1, 3), (0, 2)] if at_home else [(1, 3)])
+    assert work.newest(calls[-1]) == calls[-1]
+
+
 class Source:
     """Shard 0, whose senders all call a contract in shard 1. The test plays that shard."""
 
