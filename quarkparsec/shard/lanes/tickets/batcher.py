@@ -51,9 +51,6 @@ from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing, Submit, SubmitResp
 BATCH_MAX: Final = 256
 """Transactions of one batch: enough to make its messages cheap, few enough to run in a fraction of the lane."""
 
-BATCH_MIN: Final = 4
-"""The smallest limit on a batch's size: enough to show whether the next batch can be larger."""
-
 SLICE_MS: Final = 4
 """A batch pauses after this time, so that its shard answers the tickets of others."""
 
@@ -282,7 +279,8 @@ class Batcher:
             if len(batch.unscouted) < count and self._pauses():
                 return False
             time.switch_to(task.kind)
-            batch.scouted[task] = scout.needs(task, factory)
+            if (needs := scout.needs(task, factory)) is not None:
+                batch.scouted[task] = needs
             batch.unscouted.popleft()
         batch.unscouted.clear()
         return True
@@ -410,7 +408,7 @@ class Batcher:
         the ticket.
         """
         size = batch.executed + batch.missed_again if batch.calls else self._size
-        self._size = max(BATCH_MIN, min(BATCH_MAX, 2 * size))
+        self._size = min(BATCH_MAX, 2 * size)
         if batch.loan is None or not batch.executed:
             return []
         self._agent = None

@@ -94,7 +94,7 @@ class Decider:
 
     @property
     def can_read(self) -> bool:
-        """Whether the draft's state can be read. While an escalation fetches, it is in the middle of a transaction."""
+        """Whether the draft can be read. While an escalation fetches, it is in the middle of a transaction."""
         return LockType.WRITE not in self._locks.holders(WHOLE_SHARD_KEY).values()
 
     def obstacle_to(self, task: Task) -> Obstacle | None:
@@ -303,12 +303,14 @@ class Decider:
         return tuple([Need(recipient, home_key(recipient)) for recipient in sorted(away)])
 
     def _note_creation(self, task: Task) -> None:
-        """If the run of `task` that has just missed has created a contract, have such calls scouted from now on."""
-        if newborn := self._draft.journal.newborn:
-            task.child, function = newborn[0].recipient, function_of(task.transaction)
-            factory = self._caches.factories.get(function) or Factory()
-            factory.count(is_right=False)
-            self._caches.factories.put(function, factory)
+        """Count the miss of `task` for its factory. If the run has created a contract, its function is one."""
+        newborn, function = self._draft.journal.newborn, function_of(task.transaction)
+        task.child = newborn[0].recipient if newborn else None
+        factory = self._caches.factories.get(function)
+        if factory is None and newborn:
+            self._caches.factories.put(function, factory := Factory())
+        if factory is not None:
+            factory.count(has_created=bool(newborn))
 
     def _after_miss(self, task: Task, *, is_costly: bool) -> None:
         """Refuse `task` after a miss if the next batch shouldn't retry it: a shard that it needs is unreachable, it

@@ -1,8 +1,8 @@
 """What a shard knows about a *factory*: a function whose calls have created contracts in undone runs.
 
-A new contract's address must be locked at its home, so it must be known before the batch runs. The `scout` finds it by
-a reconnaissance run. Most addresses also follow from the call and the factory's nonce or counter, by `Formulas`. Those
-replace the runs from the moment that they have been right about one, and until a call misses.
+A new contract's address must be locked at its home, so it must be known before the batch runs. The `scout` finds it
+by a reconnaissance run. Most addresses also follow from the call and the factory's nonce or counter, by `Formulas`.
+Those replace the runs from the moment that they have been right about one, and until a call misses.
 """
 
 from __future__ import annotations
@@ -85,11 +85,15 @@ class Factory:
     study_at: int = STUDY_RUNS
     """The count of `wrong` at which to study a call. It doubles, so studies cost less than the runs that they are to
     save."""
+    credit: int = 0
+    """By how many the recent runs that have created outnumber the others. Without credit, no run is spent on
+    scouting: the function may only create now and then, like a router that adds a missing pair."""
 
-    def count(self, *, is_right: bool) -> None:
-        """Record whether the pattern has predicted a run."""
+    def count(self, *, has_created: bool, is_right: bool = False) -> None:
+        """Record an undone run, and whether the pattern has predicted it."""
         self.is_trusted = is_right
-        self.wrong += not is_right
+        self.wrong += has_created and not is_right
+        self.credit = min(self.credit + 1, STUDY_RUNS) if has_created else max(0, self.credit - 1)
 
 
 Factories = Cache[bytes, Factory]

@@ -1,9 +1,9 @@
 """Finds the addresses at which the calls of a batch will create contracts, before the batch locks anything.
 
 An address may depend on all earlier calls, through the factory's nonce or a counter. Undone runs would all find the
-same one, and only one call of each batch would succeed. So the scout makes its reconnaissance runs on a scratch copy of
-the state, where each continues on the effects of the one before. It skips the run where a pattern has proved right
-(`factories`).
+same one, and only one call of each batch would succeed. So the scout makes its reconnaissance runs on a scratch
+copy of the state, where each continues on the effects of the one before. It skips the run where a pattern has proved
+right (`factories`).
 
 All of this only chooses locks. If the scout is wrong, the real run misses like any other.
 """
@@ -67,7 +67,7 @@ def worth_scouting(tasks: Sequence[Task], factories: Factories) -> dict[Task, Fa
 
     def pays(task: Task, factory: Factory) -> bool:
         is_crowded = callers[factory] > 1 or (task.child is not None and creators[task.child] > 1)
-        return is_crowded and not task.is_likely_unpaid
+        return is_crowded and factory.credit > 0 and not task.is_likely_unpaid
 
     return {
         task: factory
@@ -88,9 +88,9 @@ class Scout:
         self._borrowed_words: Final[dict[bytes, int]] = {}
         """The stale nonces and words of other shards from which patterns have begun."""
 
-    def needs(self, task: Task, factory: Factory) -> Needs:
+    def needs(self, task: Task, factory: Factory) -> Needs | None:
         """Return what `task`, a call of `factory`, needs after the earlier calls. Some keys may be this shard's, and
-        those that the earlier calls need may be left out.
+        those that the earlier calls need may be left out. Return None if the factory has lost its credit.
         """
         journal = self._journal
         guess = factory.pattern and factory.pattern.guess(
@@ -99,14 +99,18 @@ class Scout:
         if guess and factory.is_trusted:
             journal.assume(guess.advanced)
             return guess.needs
+        if not factory.credit:
+            return None
         found, guessed = journal.run(task, task.transaction), guess.needs if guess else ()
-        if journal.newborn:
-            # Only the first run can prove a pattern right, because later ones don't report the keys that they share.
-            is_first = factory not in self._tried
-            self._tried.add(factory)
-            factory.count(is_right=is_first and _covers(guessed, found, journal.newborn))
-            if not factory.is_trusted and factory.wrong >= factory.study_at:
-                factory.pattern, factory.study_at = self._study(task), 2 * factory.wrong
+        children = journal.newborn
+        # Only the first run can prove a pattern right, because later ones don't report the keys that they share.
+        is_proof = bool(children) and factory not in self._tried
+        self._tried.add(factory)
+        factory.count(
+            has_created=bool(children), is_right=is_proof and _covers(guessed, found, children)
+        )
+        if children and not factory.is_trusted and factory.wrong >= factory.study_at:
+            factory.pattern, factory.study_at = self._study(task), 2 * factory.wrong
         # The run doesn't report what the guess has read before it.
         return found + guessed
 

@@ -189,7 +189,7 @@ class Submitter:
                 self._work.deferred[sender].insert(returned[sender], candidate)
                 returned[sender] += 1
             else:
-                self._put_off(source, sent, refusal, is_behind=sender in put_off)
+                self._put_off(sent, refusal, is_behind=sender in put_off)
                 put_off.add(sender)
         for sender in dict.fromkeys(
             [submitted.transaction.sender for submitted in sent.candidates]
@@ -304,6 +304,14 @@ class Submitter:
         self._overflowed[candidate.transaction.hash] = candidate
         return candidate.pinned(candidate.transaction.origin_key)
 
+    def _moved_back(self, candidate: Candidate, obstacle: Obstacle) -> Candidate:
+        """Return the refused `candidate` as it was before it overflowed, if this shard had no time for it either.
+
+        Otherwise the next block would borrow the factory for it, while the factory's shard still has room.
+        """
+        before = self._overflowed.get(candidate.transaction.hash, candidate)
+        return before if obstacle is Obstacle.OUT_OF_TIME else candidate
+
     def _overflow(self, sender: Recipient, destination: ShardId) -> None:
         """Handle a `sender` whose next transaction doesn't fit into `destination` in this block.
 
@@ -346,22 +354,16 @@ class Submitter:
             delays=candidate.delays,
         )
 
-    def _put_off(
-        self, source: ShardId, sent: _Sent, refusal: NotExecuted, *, is_behind: bool
-    ) -> None:
-        """Handle the `refusal` of a transaction in `sent`, which the shard `source` hasn't executed.
+    def _put_off(self, sent: _Sent, refusal: NotExecuted, *, is_behind: bool) -> None:
+        """Handle the `refusal` of a transaction in `sent`, which its destination hasn't executed.
 
         Drop the transaction if it never will be executed. Otherwise keep for the pool what its runs have found. Its
         sender's later transactions wait for another epoch. `is_behind`: an earlier transaction of its sender was
         refused, too.
         """
-        candidate = sent.candidates[refusal.index]
+        candidate = self._moved_back(sent.candidates[refusal.index], refusal.obstacle)
         transaction, obstacle = candidate.transaction, refusal.obstacle
         self._work.deferred[transaction.sender].clear()
-        if obstacle is Obstacle.OUT_OF_TIME and transaction.hash in self._overflowed:
-            # If it stayed here, the next block would borrow the factory while its own shard still has room.
-            candidate = self._overflowed[transaction.hash]
-            source = self._lane_router.destination_of(candidate)
         if candidate.wants_turn:
             self._work.ask_for_turn()
         known = _with_findings(candidate, refusal)
@@ -372,7 +374,8 @@ class Submitter:
             if sent.item.is_turn and not refusal.index:
                 known = _after_escalation(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
-            known = _late(known, is_served=self._executed[source, kind_of(transaction)] > 0)
+            served = self._executed[self._lane_router.destination_of(known), kind_of(transaction)]
+            known = _late(known, is_served=served > 0)
         elif obstacle is Obstacle.NO_ROOM and not is_behind:
             known = _without_room(known)
         elif obstacle is Obstacle.SHARD_AWAY:

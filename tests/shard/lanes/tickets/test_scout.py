@@ -148,6 +148,15 @@ def test_a_formula_that_fails_is_replaced_by_runs_after_few_misses(work):
     assert cost_of(shards, calls_of(shards, random), work)["runs"] == len(CALLERS)
 
 
+def test_a_function_that_stops_creating_is_soon_scouted_no_more(work):
+    program = f"SELFBALANCE 1 AND @done JUMPI {BY_RUN['a product']}"
+    shards, random = chain_with({FACTORY: program}), Random(1)
+    assert cost_of(shards, calls_of(shards, random), work)["scouted"] > STUDY_RUNS
+    assert statuses(shards, [sign(CROWD[1][0], 0, FACTORY, value=1)]) == [1]
+    scouted = [cost_of(shards, calls_of(shards, random), work)["scouted"] for _ in range(2)]
+    assert scouted == [STUDY_RUNS, 0]
+
+
 def test_shards_that_take_turns_at_a_factory_run_no_call_on_its_old_nonce(work):
     shards, random = chain_with({FACTORY: BY_FORMULA["its nonce"]}, at_home=True), Random(1)
 
@@ -173,7 +182,7 @@ class ScoutingShard(Shard):
         super().__init__()
         self.time.renew()
         self.unanswered = (lanes.TryLock, lanes.Prepare)
-        self.factory, self._work, self._run_ms = Factory(), work, run_ms
+        self.factory, self._work, self._run_ms = Factory(credit=1), work, run_ms
         task = Task(0, submitted(CREATING), CHAIN.chain_id)
         self.caches.factories.put(function_of(task.transaction), self.factory)
 
