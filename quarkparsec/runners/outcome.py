@@ -51,6 +51,8 @@ class NeedKeys(NamedTuple):
     needs: tuple[Need, ...]
     gas_used: Gas
     """Gas that this abandoned run used."""
+    written: frozenset[bytes] = frozenset()
+    """The accounts and slots that it had written, whether it lacked them or not."""
 
 
 class Failed(NamedTuple):

@@ -185,9 +185,10 @@ def _missing(
     noted = journal.accounts.missing.needs(journal.touches(()))
     last = () if stop is None else stop.needs
     left = 0 if stop is None else stop.gas_left
+    written = frozenset(journal.touched.union(journal.originals))
     journal.rollback(0)
     gas_used = 0 if left is None else transaction.gas_limit - left
-    return NeedKeys(noted + last, Gas(gas_used))
+    return NeedKeys(noted + last, Gas(gas_used), written)
 
 
 def _run(

@@ -30,7 +30,7 @@ from quarkparsec.broker.lock_table import Verdict
 from quarkparsec.chain.legs import ExecutionLeg
 from quarkparsec.errors import ExecutionFault
 from quarkparsec.runners.named_targets import is_between_own_accounts
-from quarkparsec.runners.outcome import Done, Failed, Outcome
+from quarkparsec.runners.outcome import Done, Failed, NeedKeys, Outcome
 from quarkparsec.shard.candidate import MISSES_MAX, Kind, misses_of
 from quarkparsec.shard.lanes.block_time import BlockTime
 from quarkparsec.shard.lanes.caches import LaneCaches
@@ -229,7 +229,9 @@ class Decider:
         misses = misses_of(outcome.gas_used, lacking, task.misses)
         if is_first or not task.has_missed:
             task.count_misses(misses)
-        task.miss(loan.used(self._draft.accessed_by(task.transaction)), lacking)
+        # A key that was only locked for reading would cause another miss.
+        written = outcome.written if isinstance(outcome, NeedKeys) else ()
+        task.miss(loan.used(self._draft.accessed_by(task.transaction), written), lacking)
         self._note_creation(task)
         if task.kind is not Kind.IN_TURN:
             self._after_miss(task, is_costly=misses > 1)

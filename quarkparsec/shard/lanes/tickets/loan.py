@@ -7,7 +7,7 @@ has changed goes back into the loan for the next leg, and with the commit to the
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import ChainMap, defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from itertools import islice
@@ -150,13 +150,13 @@ class Loan:
         """Return whether the leg has taken the account of any of `needs`."""
         return any(need.recipient in self._taken for need in needs)
 
-    def used(self, accessed: Iterable[bytes]) -> Needs:
+    def used(self, accessed: Iterable[bytes], written: Iterable[bytes] = ()) -> Needs:
         """Return the locks that the last transaction would need to borrow the same state again.
 
         They cover what it has taken itself, and the keys in `accessed` that earlier transactions of the leg had
-        taken. Each lock has the type that it has in this loan.
+        taken. Each lock has the type that it has in this loan, or is a write lock if the key is among those `written`.
         """
-        taken, locks = self._taken, self._writable
+        taken, locks = self._taken, ChainMap(dict.fromkeys(written, _WRITE), self._writable)
         own = [*islice(reversed(taken), len(taken) - self._kept)][::-1]
         shared = sorted(taken.keys() & accessed)
         keys = dict.fromkeys([*own, *[key[:RECIPIENT_BYTES] for key in shared], *shared])

@@ -381,3 +381,11 @@ def test_a_fault_of_the_replica_does_not_fail_the_transaction(
     shard.scene.contract(POISONOUS, assemble("0 0 0 0 0 4 GAS CALL STOP"))
     with pytest.raises(Corrupt):
         shard.execute(POISONOUS)
+
+
+def test_a_miss_also_finds_that_the_run_writes_what_it_had_locked_for_reading() -> None:
+    shard, at, payees = Shard(), contract_at(0, 99), (contract_at(2), contract_at(3))
+    payments = [f"0 0 0 0 5 {int.from_bytes(payee)} GAS CALL" for payee in payees]
+    shard.scene.contract(at, assemble(" ".join(payments)), balance=1_000)
+    assert shard.execute(at, needs=read(payees[0])) == [()]
+    assert shard.work.tickets.retries == 1
