@@ -6,6 +6,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from quarkparsec.chain.creation import create2_address, create2_preimage
 from quarkparsec.chain.rows import row_of
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.call_message import CallMessage
@@ -194,3 +195,18 @@ def test_a_payee_is_found_within_the_data_of_an_inner_call():
 
     unseen, keys, _ = paying(DORA)
     assert predictor(*paying(BOB))(unseen) == keys
+
+
+@given(st.integers(0, 2_000), st.integers(1, 2**64 - 2))
+def test_a_new_contract_follows_its_salt_and_its_constructor_whatever_its_code_repeats(
+    repeats: int, salt: int
+) -> None:
+    def creation(salt: int, owner: Recipient) -> tuple[CallMessage, list[bytes], dict[int, bytes]]:
+        code = TOKEN * repeats + b"\xfe" + word(owner)
+        hashed = {0: code, 1: create2_preimage(TOKEN, salt, code)}
+        return call(ALICE, salt, owner), [create2_address(TOKEN, salt, code)], hashed
+
+    seen, (child,), hashed = creation(salt, BOB)
+    finder = Finder(seen, [TOKEN, child], hashed.values())
+    number, (unseen, (expected,), _) = finder.account(child), creation(salt + 1, CAROL)
+    assert finder.formulas.values(unseen)[number] == expected

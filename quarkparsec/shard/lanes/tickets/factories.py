@@ -15,7 +15,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.primitives.cache import Cache
 from quarkparsec.runners.prediction import Finder
 from quarkparsec.shard.lanes.predictor import STUDY_RUNS
-from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey, home_key
+from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX, LockType, Recipient, ShardKey, home_key
 from quarkparsec.wire.borrowing import Need, is_slot
 from quarkparsec.wire.lanes import Needs
 
@@ -59,7 +59,7 @@ class FactoryPattern:
             words = born if key in born else advanced
             word = words[key] if key in words else current(key)
             if step:
-                words[key] = word + step
+                words[key] = (word + step) & WORD_MAX
             return word
 
         values, needs = self._formulas.values(call, read), []

@@ -37,7 +37,6 @@ from quarkparsec.state.place import Place
 from quarkparsec.state.readers.shard import ShardReader, as_lent
 from quarkparsec.types import (
     RECIPIENT_BYTES,
-    WORD_MAX,
     Hash32,
     LockType,
     Recipient,
@@ -152,7 +151,10 @@ class Scout:
             not in children  # their words explain nothing about their addresses
         }
         keys = [call.to or call.sender, *children, *[need.key for need in needs]]
-        finder = Finder(call, keys, hashed.values(), words, journal.creators)
+        # A pattern keeps the init codes, and a shard keeps thousands of patterns.
+        limit = self._draft.context.permissions.initcode_size_limit
+        preimages = hashed.values() if sum(map(len, hashed.values())) <= limit else ()
+        finder = Finder(call, keys, preimages, words, journal.creators)
         return FactoryPattern(finder, children, needs)
 
 
@@ -206,7 +208,7 @@ class _ScratchJournal(Journal):
         for key, word in words.items():
             recipient, slot = Recipient(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
             if slot:
-                self.set_storage(recipient, slot, word & WORD_MAX)
+                self.set_storage(recipient, slot, word)
             else:
                 self.set_nonce(recipient, word)
 

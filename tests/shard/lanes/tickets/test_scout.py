@@ -7,6 +7,7 @@ from random import Random
 
 import pytest
 
+from quarkparsec.chain.creation import create2_preimage
 from quarkparsec.primitives.effects import Stopwatch
 from quarkparsec.shard.candidate import REPEATED_MISSES
 from quarkparsec.shard.lanes.block_time import LATER_LANE_TIME_MS
@@ -157,6 +158,15 @@ def test_a_function_that_stops_creating_is_soon_scouted_no_more(work):
     assert scouted == [STUDY_RUNS, 0]
 
 
+@pytest.mark.parametrize("beyond", [0, 1])
+def test_a_pattern_keeps_no_more_than_the_bytes_of_one_init_code(work, beyond):
+    size = CHAIN.permissions.initcode_size_limit - len(create2_preimage(FACTORY, 0, b"")) + beyond
+    shards, random = chain_with({FACTORY: f"{_ARGUMENT} {size} 0 0 CREATE2"}), Random(1)
+    for _ in range(3):
+        cost_of(shards, calls_of(shards, random), work)
+    assert work["scouted"] - work["studies"] == beyond * len(CALLERS)
+
+
 def test_shards_that_take_turns_at_a_factory_run_no_call_on_its_old_nonce(work):
     shards, random = chain_with({FACTORY: BY_FORMULA["its nonce"]}, at_home=True), Random(1)
 
@@ -176,7 +186,7 @@ def test_shards_that_take_turns_at_a_factory_run_no_call_on_its_old_nonce(work):
 
 
 class ScoutingShard(Shard):
-    """It knows a factory, and no lender answers. Each of the scout's runs takes `run_ms`."""
+    """A shard that knows a factory, and whose lenders don't answer. Each of the scout's runs takes `run_ms`."""
 
     def __init__(self, work, run_ms=0.0):
         super().__init__()
