@@ -154,7 +154,7 @@ class Loan:
         """Return the locks that the last transaction would need to borrow the same state again.
 
         They cover what it has taken itself, and the keys in `accessed` that earlier transactions of the leg had
-        taken. Each lock has the type that it has in this loan, or is a write lock if the key is among those `written`.
+        taken. Each lock has the type that it has in this loan, or is a write lock if its key is in `written`.
         """
         taken, locks = self._taken, ChainMap(dict.fromkeys(written, _WRITE), self._writable)
         own = [*islice(reversed(taken), len(taken) - self._kept)][::-1]
