@@ -18,6 +18,8 @@ class Rerun(Enum):
     """The call has left its leg of sums."""
     MISS = auto()
     """Outside the sums, the run has lacked something of another shard, or has needed another label or shard key."""
+    SCOUT = auto()
+    """The run has only sought the addresses at which a factory creates contracts."""
     LOCK = auto()
     """Another ticket held something that the run has used."""
 

@@ -30,6 +30,7 @@ from typing import Final, NamedTuple
 
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker
+from quarkparsec.broker.causes import Rerun
 from quarkparsec.broker.lock_table import LockTable, Verdict
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES
 from quarkparsec.shard.candidate import Kind
@@ -281,8 +282,10 @@ class Batcher:
             time.switch_to(task.kind)
             if (needs := scout.needs(task, factory)) is not None:
                 batch.scouted[task] = needs
+            task.spent_ms += time.run_ms
             batch.unscouted.popleft()
         batch.unscouted.clear()
+        self._work.tickets.reruns[Rerun.SCOUT] += scout.runs
         return True
 
     def _lock(self, now_ms: int, batch: Batch, agent: Agent) -> list[Outgoing]:

@@ -83,6 +83,8 @@ class Scout:
         self._place: Final = place
         self._stale: Final = stale
         self._journal: Final = _ScratchJournal(draft, place, stale)
+        self.runs = 0
+        """How many calls have needed a run."""
         self._tried: Final[set[Factory]] = set()
         self._borrowed_words: Final[dict[bytes, int]] = {}
         """The stale nonces and words of other shards from which patterns have begun."""
@@ -101,7 +103,7 @@ class Scout:
         if not factory.credit:
             return None
         found, guessed = journal.run(task, task.transaction), guess.needs if guess else ()
-        children = journal.newborn
+        children, self.runs = journal.newborn, self.runs + 1
         # Only the first run can prove a pattern right, because later ones don't report the keys that they share.
         is_proof = bool(children) and factory not in self._tried
         self._tried.add(factory)

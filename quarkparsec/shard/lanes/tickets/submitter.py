@@ -63,9 +63,8 @@ ALWAYS_NEW: Final = (
 )
 
 _NEED_BYTES: Final = 64
-_LIGHT: Final = (
-    Kind.LIGHT
-)  # an enum's attributes are slow to read, and a backlog is searched for each submission
+_LIGHT: Final = Kind.LIGHT
+"""An enum's attributes are slow to read, and a backlog is searched for each submission."""
 _ENDINGS: Final = {
     Obstacle.INVALID: TicketEnding.INVALID,
     Obstacle.NEEDS_TURN: TicketEnding.NEEDS_TURN,
