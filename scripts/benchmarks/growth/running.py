@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from multiprocessing import resource_tracker
 from typing import Any, Final, NamedTuple
 
@@ -40,6 +40,8 @@ class Run(NamedTuple):
     counted: Counted
     is_settled: bool
     stretches: Sequence[Counted]
+    causes: Mapping[str, float] = {}
+    """By cause, the undone runs and the tickets for each transaction."""
 
     @property
     def overload(self) -> float:
@@ -105,7 +107,11 @@ def run_once(setting: Setting) -> Run:
             has_logs = Kind.PAYMENT not in setting.load.shares
             producer.run(check_receipts, _blocks(samples[first:]), has_logs=has_logs)
     return Run(
-        setting, count(samples, first), watcher.is_settled, stretches(samples, first, STRETCHES)
+        setting,
+        count(samples, first),
+        watcher.is_settled,
+        stretches(samples, first, STRETCHES),
+        watcher.causes,
     )
 
 

@@ -56,6 +56,12 @@ def _cluster(row: Row) -> str:
     return ", ".join(text for text, applies in words.items() if applies)
 
 
+def _causes(row: Row) -> str:
+    """Return the undone runs and the tickets for each transaction, without the rare ones."""
+    shown = [f"{cause} {share:.2f}" for cause, share in row.run.causes.items() if share >= 0.02]
+    return ", ".join(shown)
+
+
 _COLUMNS: Final[Mapping[str, Callable[[Row], str | float]]] = {
     "load": lambda row: row.run.setting.name,
     "style": lambda row: str(row.run.setting.style),
@@ -71,6 +77,7 @@ _COLUMNS: Final[Mapping[str, Callable[[Row], str | float]]] = {
     "in the slaves": lambda row: row.run.counted.slave_us,
     "slaves busy": lambda row: f"{row.run.counted.slaves_busy:.0%}",
     "busiest process": lambda row: f"{row.run.counted.busiest:.0%}",
+    "further runs, by cause": _causes,
     "followed/s": lambda row: (
         row.run.counted.followers_per_s if row.run.setting.shape.followers else ""
     ),

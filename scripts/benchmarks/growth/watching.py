@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import time
-from collections.abc import AsyncIterator, Sequence
+from collections import Counter
+from collections.abc import AsyncIterator, Mapping, Sequence
 from typing import Final
 
 import aiohttp
@@ -13,6 +14,7 @@ from benchmarks.cpu_time import cpu_times_s, machine_busy_s, own_seconds
 from benchmarks.growth.clients import Clients
 from benchmarks.growth.counting import SETTLING_S_MAX, Sample, has_lasted, has_settled
 from benchmarks.growth.nodes import Nodes
+from benchmarks.growth.reruns import read_counts, shares_between
 from benchmarks.growth.setting import Setting
 from cluster.access.rpc_client import RpcClient, encode_call
 from quarkparsec.errors import Rejected, Unavailable
@@ -34,6 +36,8 @@ class Watcher:
         self.first: int | None = None
         """The index of the sample from which the rate counts."""
         self.is_settled = False
+        self.causes: Mapping[str, float] = {}
+        """By cause, the undone runs and the tickets for each transaction that counts."""
         self._setting: Final = setting
         self._factor: Final = setting.factor or 1
         self._nodes: Final = nodes
@@ -49,7 +53,7 @@ class Watcher:
             url = self._nodes.entries[0].url
             client = RpcClient(session, url)
             heads = await _subscribe(session, url)
-            works = [self._count(client, int(await client.call("eth_blockNumber"), 16))]
+            works = [self._count(session, client, int(await client.call("eth_blockNumber"), 16))]
             works += [self._sample(heads)]
             for number, follower in enumerate(self._nodes.followers):
                 works.append(self._follow(number, await _subscribe(session, follower.url)))
@@ -80,9 +84,12 @@ class Watcher:
         async for number in heads:
             self._followed[follower] = number
 
-    async def _count(self, client: RpcClient, number: int) -> None:
+    async def _count(self, session: aiohttp.ClientSession, client: RpcClient, number: int) -> None:
         committed, progress_s = 0, time.monotonic()
+        url, counts = self._nodes.entries[0].url, None
         while not self._is_over():
+            if self.first is not None and counts is None:
+                counts = await read_counts(session, url)
             self._clients.report(committed)
             if time.monotonic() - progress_s > STALL_S * self._factor:
                 raise Unavailable(f"nothing was committed for {STALL_S} s")
@@ -98,6 +105,7 @@ class Watcher:
                 self._clients.report(committed)
                 stage = await self._stage(client)
                 self.samples.append(sample._replace(committed=committed, stage=stage))
+        self.causes = shares_between(counts or Counter(), await read_counts(session, url))
 
     async def _stage(self, client: RpcClient) -> str:
         if self._setting.seconds < LONG_RUN_S or self._setting.shape.shards == 1:
