@@ -19,6 +19,7 @@ from collections.abc import Iterable, Mapping
 from typing import Final, NoReturn
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.primitives.cache import Cache
 from quarkparsec.state.account import Spread
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.journal import Journal
@@ -62,7 +63,10 @@ class WordTable:
     `WordJournal`."""
 
     def __init__(
-        self, shard: ShardReader, stale: StaleCopies, recent: Mapping[bytes, int]
+        self,
+        shard: ShardReader,
+        stale: StaleCopies,
+        recent: Mapping[bytes, int] | Cache[bytes, int],
     ) -> None:
         """Create an empty table over `shard`. `recent` has the best guesses for words of other shards."""
         self.shard: Final = shard
@@ -122,7 +126,7 @@ class WordTable:
         That is the upper quartile: a large balance harms no call, and a flag that stops calls is rarely set.
         """
         for instruction, keys in self._guessed_by.items():
-            sample = keys[:: len(keys) // _SAMPLES_MAX + 1]
+            sample = keys[-_SAMPLES_MAX:]
             if words := sorted([self.first[key] for key in sample if key not in self.guessed]):
                 self._usual_words[instruction] = words[3 * len(words) // 4]
 

@@ -84,6 +84,11 @@ class BlockTime:
         return self._stopwatch.elapsed_ms()
 
     @property
+    def worked_ms(self) -> float:
+        """The CPU time of the present job, without that of other threads."""
+        return self._stopwatch.worked_ms()
+
+    @property
     def run_ms(self) -> float:
         """For how long the present transaction has run."""
         return self._stopwatch.elapsed_ms() - self._since_ms

@@ -68,7 +68,9 @@ class Call(Struct, gc=False):
         A call isn't charged if it has left its leg for a reason that says nothing about it.
         """
         if self.fate is Fate.EXECUTED:
-            return int(1_000 * cost_ms(self.spent_ms, self.took_ms))
+            # Earlier calls have caused the further runs on true words, so those count only if they took longer.
+            excused_ms = max(0, self.sure_runs - 1) * self.took_ms
+            return int(1_000 * cost_ms(self.spent_ms - excused_ms, self.took_ms))
         return int(1_000 * self.spent_ms) if self.fate >= Fate.UNSETTLED else 0
 
     @property

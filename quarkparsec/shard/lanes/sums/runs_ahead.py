@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from itertools import islice
+from math import inf
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction
@@ -24,8 +25,8 @@ class RunsAhead:
         self._runner: Final = runner
         self._time: Final = time
         self._runs: dict[Hash32, WordRun] = {}
-        self._ms_per_gas = 0.0
-        """The time of the last batch, for each unit of gas that its calls have used."""
+        self._ms_per_gas = self._last_ms_per_gas = inf
+        """The time that counts for each unit of gas in the last batch, and that batch's own time."""
         self._streak = self._next_index = 0
         """How many calls in a row have run without a wasted run, and the position of the call that would follow."""
         self.wasted = 0
@@ -43,9 +44,9 @@ class RunsAhead:
     def run(
         self, index: int, call: Transaction, next_calls: Callable[[], Iterator[Transaction]]
     ) -> tuple[WordRun, float]:
-        """Return a run of `call` on the table's words, to which its amounts are added, and the time that it took.
+        """Return a run of `call` on the table's words, to which its amounts are added, and its CPU time.
 
-        The caller must have checked the sender's nonce and balance, and begun to time the call. `index` is the
+        The caller must have checked the sender's nonce and balance. `index` is the
         call's position in the leg. `next_calls` yields `call` and those that may run after it.
         """
         runner, run = self._runner, self._runs.get(call.hash)
@@ -57,13 +58,16 @@ class RunsAhead:
             run = self._runs.get(call.hash)
         self._streak, self._next_index = self._streak + 1, index + 1
         if run is None or run.done is None:
-            return runner.run(call), self._time.run_ms
+            began_ms = self._time.worked_ms
+            return runner.run(call), self._time.worked_ms - began_ms
         del self._runs[call.hash]
         runner.journal.add(run.added)
         return run, run.done.gas_used * self._ms_per_gas
 
     def _run_batch(self, calls: list[Transaction]) -> None:
-        runs = self._runner.run_ahead(calls)
+        began_ms, runs = self._time.worked_ms, self._runner.run_ahead(calls)
         self._runs = {call.hash: run for call, run in zip(calls, runs, strict=False)}
-        gas = sum([run.done.gas_used for run in runs if run.done])
-        self._ms_per_gas = self._time.run_ms / max(1, gas)
+        if gas := sum([run.done.gas_used for run in runs if run.done]):
+            # The quicker of two batches counts, so that a garbage collection puts nobody in debt.
+            own = (self._time.worked_ms - began_ms) / gas
+            self._ms_per_gas, self._last_ms_per_gas = min(own, self._last_ms_per_gas), own
