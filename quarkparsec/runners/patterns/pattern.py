@@ -109,10 +109,14 @@ class Pattern:
         Calls that share a name must run in the same shard.
 
         A name is the contract ‖ the arguments that choose the slot. So a market has one name, whichever of its words
-        a function depends on.
+        a function depends on. The arguments are sorted by value, since two studies of one function may number their
+        formulas differently, and all shards must arrive at the same name.
         """
         values = self._values(call, table)
-        return [b"".join([values[number] for number in name]) for name in self.conflict_names]
+        return [
+            b"".join([values[contract], *sorted([values[number] for number in arguments])])
+            for contract, *arguments in self.conflict_names
+        ]
 
     def holder_of(self, call: Transaction, key: bytes) -> bytes:
         """Return the address that is the mapping key behind `key`, a contract ‖ slot that `call` uses; b"" if no
