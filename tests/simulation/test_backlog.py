@@ -10,6 +10,7 @@ from quarkparsec.root.load import leg_plan
 from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.study import Study
 from quarkparsec.shard.txpool.debts import Debts
+from quarkparsec.state.word_table import WordTable
 from tests.serializability.violation import Violation, require
 from tests.settings import amount
 from tests.simulation.backlog.loads import COSTLY, LOADS, unsettled_calls
@@ -119,6 +120,12 @@ def test_a_planted_bug_lowers_the_rate(load, bug, monkeypatch):
     bug.plant(monkeypatch)
     with pytest.raises(Violation, match="the rate falls"):
         check_flood(load, best)
+
+
+def test_a_table_that_learns_no_usual_words_is_found(monkeypatch):
+    monkeypatch.setattr(WordTable, "learn_usual_words", lambda _: None)
+    with pytest.raises(Violation, match="a call runs"):
+        check(BacklogWorld("computed slots", BACKLOG).run())
 
 
 class CountingMaster(BacklogWorld):

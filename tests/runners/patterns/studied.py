@@ -7,10 +7,10 @@ from tests.runners.assembler import assemble
 from tests.runners.scene import Scene, recipient
 
 
-def pattern_of(code):
+def pattern_of(code, data=b""):
     scene = Scene()
     for number in range(2, 6):
         scene.contract(recipient(number), assemble("STOP"))
     contract = scene.contract(recipient(1), assemble(code))
     table = WordTable(scene.working.shard, StaleCopies(), {})
-    return Study(scene.transaction(contract), table, scene.block).pattern()
+    return Study(scene.transaction(contract, data=data), table, scene.block).pattern()

@@ -48,6 +48,12 @@ _MAZE_CODE = labelled(
     :pay 5000 SLOAD ADD 5000 SSTORE"""
 )
 """Adds 1 to a total. With data, it adds what it finds at the end of a walk through all shards that begins there."""
+REGISTRY = _random.randbytes(20)
+_REGISTRY_CODE = labelled(
+    """3000 ORIGIN MOD SLOAD @open JUMPI 0 0 REVERT
+    :open 1 0 CALLDATALOAD ORIGIN XOR 0 MSTORE 32 0 SHA3 SSTORE"""
+)
+"""(name): checks a flag and writes an entry. It computes both slots in ways that no pattern has a formula for."""
 
 
 class Costly(NamedTuple):
@@ -113,6 +119,7 @@ LOADS = {
     "shops": lambda random: (PLAIN_COIN, words(_payee(random))),
     "children": lambda random: (ENTRANCE, words(random.choice(CHILDREN), PAIRS[0][1])),
     "spread counter": lambda _: (SPREAD_COLLECTION, b""),
+    "computed slots": lambda random: (REGISTRY, random.randbytes(32)),
     "total": lambda _: (MAZE, b""),
 }
 """Each draws the target and the data of a call."""
@@ -132,6 +139,7 @@ def genesis():
     spread = GenesisEntry(home_key(SPREAD_TOKEN), 1, 0, TOKEN, held, Spread.STORAGE)
     alloc = contract(ENTRANCE, ROUTER) | {SPREAD_TOKEN: spread}
     alloc[MAZE] = GenesisEntry(home_key(MAZE), 1, 0, _MAZE_CODE, held, Spread.STORAGE)
+    alloc[REGISTRY] = GenesisEntry(home_key(REGISTRY), 1, 0, _REGISTRY_CODE, held, Spread.STORAGE)
     alloc |= contract(PLAIN_COIN, COIN) | {each.address: each.entry() for each in COSTLY}
     key, held = home_key(SPREAD_COLLECTION), {**held, words(0): 10_000}
     alloc[SPREAD_COLLECTION] = GenesisEntry(key, 1, 0, COLLECTION, held, Spread.STORAGE)
