@@ -51,7 +51,7 @@ _MAZE_CODE = labelled(
 REGISTRY = _random.randbytes(20)
 _REGISTRY_CODE = labelled(
     """3000 ORIGIN MOD SLOAD @open JUMPI 0 0 REVERT
-    :open 1 0 CALLDATALOAD ORIGIN XOR 0 MSTORE 32 0 SHA3 SSTORE"""
+    :open 1 4 CALLDATALOAD ORIGIN XOR 0 MSTORE 32 0 SHA3 SSTORE"""
 )
 """(name): checks a flag and writes an entry. It computes both slots in ways that no pattern has a formula for."""
 
@@ -119,7 +119,7 @@ LOADS = {
     "shops": lambda random: (PLAIN_COIN, words(_payee(random))),
     "children": lambda random: (ENTRANCE, words(random.choice(CHILDREN), PAIRS[0][1])),
     "spread counter": lambda _: (SPREAD_COLLECTION, b""),
-    "computed slots": lambda random: (REGISTRY, random.randbytes(32)),
+    "computed slots": lambda random: (REGISTRY, b"name" + random.randbytes(32)),
     "total": lambda _: (MAZE, b""),
 }
 """Each draws the target and the data of a call."""
