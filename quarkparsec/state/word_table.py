@@ -180,7 +180,7 @@ class WordTable:
         if word is None and (word := self.stale.seen_word(holder + slot)) is None:
             if not slot:
                 return account.balance if (account := self.stale.contract(holder)) else 0
-            return 0 if is_variable(slot) else self._usual_words.get(instruction, self.unseen_word)
+            return self._usual_words.get(instruction, 0 if is_variable(slot) else self.unseen_word)
         return word
 
     # --- what the journal asks (`readers.protocols`)

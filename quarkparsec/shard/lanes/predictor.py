@@ -134,6 +134,7 @@ class Predictor:
         if lacks_conflict_key or all(errors.values()):
             self._studies += 1
             (new := study.pattern()).check(samples)
+            new.judge(samples)
             new.gas = max([run.done.gas_used for _, run in samples if run.done])
             errors[new] = new.errors(samples)
         pattern = min(
