@@ -45,7 +45,7 @@ def blocks(seed: int = 0) -> Blocks:
     transactions = [
         sign(wallet, nonce, to, value=10)
         for wallet in (ALICE, BOB, CAROL)
-        for nonce, to in enumerate((NEAR, FAR, CREATOR, NEAR))
+        for nonce, to in enumerate((NEAR, FAR, CREATOR, NEAR, CREATOR, FAR))
     ]
     settled = shards.run(*transactions, random=Random(seed))
     assert settled.invalid == []

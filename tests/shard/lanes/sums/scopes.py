@@ -64,6 +64,9 @@ class _AnyWord(dict):
     def get(self, key, _=None):
         return (1, 2, WORD_MAX)[key[-1] % 3]
 
+    def put_all(self, _words):
+        """Learn nothing."""
+
 
 class Scope:
     """Shards that know the menu's functions, and guess wrong in one way."""
