@@ -146,9 +146,8 @@ class Pattern:
         wrong = 0
         for call, run in samples:
             values = self.formulas.values(call, run.seen.get)
-            named = [use.key(values) for use in self.uses] + [
-                values[each] for each in self.callees
-            ]
+            named = [use.key(values) for use in self.uses]
+            named += [values[callee] for callee in self.callees]
             wrong += bool(run.seen.keys() - named - {call.sender})
         self.is_reliable = 8 * wrong <= len(samples)
 

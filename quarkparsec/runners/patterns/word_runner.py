@@ -103,9 +103,8 @@ class WordRunner:
         with suppress(Rejected):
             for call in calls:
                 gas -= call.gas_limit
-                is_usual = call.max_fee_per_gas >= block.base_fee and not table.look_up(
-                    call.sender
-                )
+                can_pay = call.max_fee_per_gas >= block.base_fee
+                is_usual = can_pay and not table.look_up(call.sender)
                 if gas < 0 or not (is_usual and (code := self._ordinary_code(call))):
                     break
                 batch.append((call, gas_terms(call, block), code))
@@ -149,10 +148,8 @@ class WordRunner:
         shared += [recipient for recipient in table.entries if self._evm_code(recipient)]
         runs = []
         for (call, terms, _), result in zip(batch, results, strict=False):
-            done, read = (
-                done_of(result, call, terms.floor_gas, terms.tip),
-                result.accessed + shared,
-            )
+            done = done_of(result, call, terms.floor_gas, terms.tip)
+            read = result.accessed + shared
             if call.sender in table.read:
                 read.append(call.sender)
             if call.to and call.to not in table.at_hand:

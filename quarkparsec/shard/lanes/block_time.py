@@ -127,11 +127,8 @@ class BlockTime:
         gas. Return None if this leg was so quick that time is no limit.
         """
         if light_gas:
-            gas, other_gas, used_ms = (
-                light_gas,
-                heavy_gas,
-                self._first_ms - self._left_ms[Kind.LIGHT],
-            )
+            gas, other_gas = light_gas, heavy_gas
+            used_ms = self._first_ms - self._left_ms[Kind.LIGHT]
         else:
             gas, other_gas = heavy_gas, 0
             used_ms = self._heavy_before_sums_ms - self._left_ms[Kind.HEAVY]

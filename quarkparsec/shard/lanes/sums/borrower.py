@@ -69,9 +69,8 @@ class Borrower:
             has_changed, contract = True, Recipient(key[:RECIPIENT_BYTES])
             if key in promised:
                 owner = self._owners[key]
-            elif (
-                contract in self._spread and len(key) == SLOT_KEY_BYTES
-            ):  # as `_find`, but quicker
+            elif contract in self._spread and len(key) == SLOT_KEY_BYTES:
+                # `_find` gives the same, but takes longer.
                 owner = ShardId(part_of(contract, key[RECIPIENT_BYTES:])[-1] & mask)
             else:
                 owner = whole[contract] if contract in whole else self._find(key, whole)

@@ -169,12 +169,8 @@ class Owner:
         Return the initial word of each key whose sum must be recomputed.
         """
         promised, first, concerned = self._promised[leg], self._first, {}
-        spread, word_of, rows, stores = (
-            {*promise.spread},
-            self._shard.word,
-            self._rows,
-            self._stores,
-        )
+        spread, word_of = {*promise.spread}, self._shard.word
+        rows, stores = self._rows, self._stores
         for key in promise.withdrawn:
             self._sent_words[leg].pop(key, None)
             if promised.pop(key, 0):

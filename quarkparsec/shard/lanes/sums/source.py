@@ -283,10 +283,10 @@ class Source:
             group = NO_GROUP if is_own else UNKNOWN_GROUP
             call = Call(transaction, gas, _class_of(tip), group, pattern)
             if earlier := by_sender[transaction.sender]:
-                call.tip_class = min(call.tip_class, earlier[-1][0].tip_class)
-                call.is_debtor = earlier[-1][
-                    0
-                ].is_debtor  # it must not overtake one that comes last
+                # A call must not overtake its sender's earlier ones.
+                before, _ = earlier[-1]
+                call.tip_class = min(call.tip_class, before.tip_class)
+                call.is_debtor = before.is_debtor
             if call.is_debtor or (debts.has_debtors and debts.is_debtor(transaction)):
                 call.is_debtor, call.group, keys = True, SEVERAL_GROUPS, ()
             earlier.append((call, keys))
