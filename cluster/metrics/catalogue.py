@@ -87,7 +87,7 @@ class Metric(Enum):
     TICKETS_TOTAL = "counter", "process ending", "Transactions that lane 2 has tried."
     TICKET_RETRIES_TOTAL = "counter", "process", "Runs and attempts that lane 2 has repeated."
     RERUNS_TOTAL = "counter", "process cause", "Runs of transactions that didn't get into a block."
-    TICKET_CAUSES_TOTAL = "counter", "process cause", "Why transactions took tickets, not sums."
+    TICKET_CAUSES_TOTAL = "counter", "process cause", "Why attempts took tickets, not sums."
     UNPAID_SECONDS_TOTAL = "counter", "process", "Time that transactions have cost without paying."
     EXECUTION_FAULTS_TOTAL = "counter", "process", "Bugs and memory errors that shards have met."
     POOL_TRANSACTIONS = "gauge", "process shard state", "Waiting transactions: pending or queued."

@@ -99,6 +99,9 @@ class WalkedContracts:
         ):
             seen_ms.popitem(last=False)
 
+    def forget(self, contract: Recipient) -> None:
+        self._seen_ms.pop(contract, None)
+
 
 class Spreader:
     """Decides in a producer when an existing contract's storage is spread over all shards, and how many slots each
@@ -224,6 +227,8 @@ class Spreader:
         self._is_beginning = False
         if block.header.gas_used or self._busy_ms is None:
             self._busy_ms = now_ms
+        if block.spreading and not block.spreading.is_plain:
+            self.walked.forget(block.spreading.contract)  # an operator has spread it all the same
         if block.spreading or self.why_forbidden(block):
             self.wanted = None
 

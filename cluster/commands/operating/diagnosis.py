@@ -349,7 +349,7 @@ def _starvation(view: Findings) -> Iterator[str]:
         advice = (
             ""
             if _stall_reasons(view)
-            else " If all shards are reachable, check the load of the hosts."
+            else " If all shards are reachable, check the load of the hosts, and unpaid_seconds_total."
         )
         yield (
             f"Transactions are starved in {_name_shards(list(found)).lower()}: {name} could run, "

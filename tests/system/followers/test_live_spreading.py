@@ -132,6 +132,7 @@ def test_the_command_warns_of_contracts_that_a_call_or_a_transaction_has_walked(
         for address in called, untouched:
             said = run(spread, *here, address)
             assert ("warning" in said, "is spread" in said) == (address == called, True)
+        assert f"won't spread {sent_to.lower()}, where" in run(spread, *here)
 
 
 def test_a_full_disk_of_a_slave_pauses_the_spreading(tmp_path):
