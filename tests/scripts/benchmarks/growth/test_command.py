@@ -76,7 +76,7 @@ def test_few_cores_are_shared_by_what_the_launcher_chooses(bench):
         (1, 1, 1, 1, 2),
         (2, 4, 1, 1, 2),
         (1, 1, 1, None, 1),
-        (2, 4, 4, 6, 2),
+        (4, 4, 3, 6, 2),
     ]
 
 
