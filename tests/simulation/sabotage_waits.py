@@ -10,9 +10,11 @@ from quarkparsec.types import Wei
 from tests.simulation.sabotage_lanes import Patch
 
 
-def _serves_the_newest_first(self: Pool, base_fee: Wei, *limits: int) -> list[Pooled]:
+def _serves_the_newest_first(
+    self: Pool, base_fee: Wei, *limits: int, **options: bool
+) -> list[Pooled]:
     """Takes one transaction per block, from the sender that arrived last."""
-    chosen = _CANDIDATES(self, base_fee, *limits)
+    chosen = _CANDIDATES(self, base_fee, *limits, **options)
     arrivals = {item.transaction.sender: item.sequence for item in self}
     return sorted(chosen, key=lambda each: (-arrivals[each.sender], each.nonce))[:1]  # type: ignore[index]
 

@@ -138,7 +138,8 @@ def genesis():
     held = {words(each): 1 for each in range(3_000)}
     spread = GenesisEntry(home_key(SPREAD_TOKEN), 1, 0, TOKEN, held, Spread.STORAGE)
     alloc = contract(ENTRANCE, ROUTER) | {SPREAD_TOKEN: spread}
-    alloc[MAZE] = GenesisEntry(home_key(MAZE), 1, 0, _MAZE_CODE, held, Spread.STORAGE)
+    unguessable = {words(slot): slot + 1 for slot in range(3_000)}
+    alloc[MAZE] = GenesisEntry(home_key(MAZE), 1, 0, _MAZE_CODE, unguessable, Spread.STORAGE)
     alloc[REGISTRY] = GenesisEntry(home_key(REGISTRY), 1, 0, _REGISTRY_CODE, held, Spread.STORAGE)
     alloc |= contract(PLAIN_COIN, COIN) | {each.address: each.entry() for each in COSTLY}
     key, held = home_key(SPREAD_COLLECTION), {**held, words(0): 10_000}
