@@ -1,5 +1,6 @@
 """More offered load doesn't lower the rate, and ordinary calls of new users run once and need no turn."""
 
+from contextlib import nullcontext
 from functools import cache
 from unittest.mock import patch
 
@@ -11,6 +12,7 @@ from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.study import Study
 from quarkparsec.shard.txpool.debts import Debts
 from quarkparsec.state.word_table import WordTable
+from tests.runners.evm.engines import native
 from tests.serializability.violation import Violation, require
 from tests.settings import amount
 from tests.simulation.backlog.loads import COSTLY, LOADS, unsettled_calls
@@ -47,7 +49,9 @@ def check_flood(load, best):
 
 @pytest.mark.parametrize("load", LOADS)
 def test_with_ten_times_the_backlog_a_load_keeps_four_fifths_of_its_rate(load):
-    check_flood(load, usual_rate(load))
+    # Only the native interpreter tells which instruction reads a word.
+    with native() if load == "computed slots" else nullcontext():
+        check_flood(load, usual_rate(load))
 
 
 def test_the_mints_of_a_spread_collection_run_once_and_are_as_fast_as_one_pool():
