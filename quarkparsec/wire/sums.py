@@ -78,6 +78,8 @@ class Standing(Struct, frozen=True, array_like=True):
     """Whether any amount differs from that in the last exchange."""
     new_owners: tuple[ShardId, ...] = ()
     """The shards that all legs must include from the next exchange on."""
+    is_scouting: bool = False
+    """Whether the first calls of a group have failed on guesses, so that the leg has yet to find the group's keys."""
 
 
 class Promise(Struct, frozen=True, tag=True, array_like=True):
