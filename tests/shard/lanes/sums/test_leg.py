@@ -1,12 +1,18 @@
 """A leg bounds the runs for which nobody pays, exactly at its limits."""
 
+from collections import Counter
+
 import pytest
 
+from quarkparsec.root.load.leg_plan import plan_legs
+from quarkparsec.runners.patterns.pattern import Pattern
+from quarkparsec.runners.patterns.word_runner import WordRun
 from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
 from quarkparsec.shard.lanes.draft import BlockDraft
+from quarkparsec.shard.lanes.predictor import SCOUTS_MAX
 from quarkparsec.shard.lanes.sums.leg import Leg
 from quarkparsec.shard.txpool.debts import PAID_RUNS
-from tests.shard.lanes.sums.dapps import PAYING_CHASE, USERS, Do, chase, robot
+from tests.shard.lanes.sums.dapps import EVERYBODY, PAYING_CHASE, USERS, Do, chase, robot, swap
 from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 
 ANN, LIGHT = USERS[0][0], {"gas_limit": 400_000}
@@ -55,3 +61,26 @@ def test_a_call_leaves_once_its_unpaid_runs_have_used_their_time(run_ms, ways, n
 def test_a_call_may_have_all_the_gas_that_the_block_has_left(monkeypatch):
     monkeypatch.setattr(BlockDraft, "gas_left", LIGHT["gas_limit"])
     assert SummingShards().play((ANN, robot(), LIGHT)).ways == "s"
+
+
+@pytest.mark.parametrize(("has_failed", "first_pass"), [(False, 2), (True, 3)])
+def test_a_group_waits_for_another_pass_if_its_first_calls_fail(
+    has_failed, first_pass, noted, monkeypatch
+):
+    shards, usual = SummingShards(), Leg._run
+    swaps = [(user, swap(1_000), LIGHT) for user in 2 * EVERYBODY[:10]]
+    for _ in range(3):
+        shards.play(*swaps, plan=plan_legs)
+
+    def run(leg, call, **options):
+        with monkeypatch.context() as patch:
+            if has_failed and leg._passes == 1:
+                patch.setattr(leg._ahead, "run", lambda *_: (WordRun(None, {}, {}, False), 0))
+            return usual(leg, call, **options)
+
+    monkeypatch.setattr(Pattern, "is_reliable", property(lambda _: False, lambda *_: None), False)
+    monkeypatch.setattr(Leg, "_run", run)
+    noted.clear()
+    assert set(shards.play(*swaps, plan=plan_legs).ways) == {"s"}
+    runs = Counter(passes for passes, _, _ in noted)
+    assert min(passes for passes in runs if runs[passes] > SCOUTS_MAX // 2) == first_pass
