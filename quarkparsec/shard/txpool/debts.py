@@ -4,7 +4,8 @@ A fee pays for a transaction's last run. Runs that are undone, and the exchanges
 meanwhile, are free for the sender, whatever has caused them. So the lanes measure that time (`Costs`), and the pool's
 shard adds it up (`Debts`):
 
-- a *sender* owes what its transactions have cost, less what its later ones have paid beyond their own costs;
+- a *sender* owes what its transactions have cost. A round in which all pay for themselves forgives most of that, so
+  an honest sender soon loses the debt of a cold start;
 - a *contract* owes what its median caller has cost, for as long as that is more than nothing. So new senders gain
   nothing by sharing a costly contract, and a minority can't put a popular one in debt.
 
@@ -31,7 +32,7 @@ DEBT_MS_MIN: Final = 2.0
 """From this debt on, a sender or a contract is a debtor. Less would hardly slow a block."""
 
 FORGIVEN_FACTOR: Final = 8
-"""`Debts.forgive` divides all debts by this."""
+"""A debt that is forgiven is divided by this."""
 
 
 def cost_ms(spent_ms: float, last_run_ms: float | None) -> float:
@@ -49,6 +50,8 @@ class Costs:
         self._debts: Final = debts
         self.by_caller: Final = defaultdict[tuple[Recipient, Recipient | None], float](float)
         """In milliseconds, by sender and target."""
+        self.costly_senders: Final[set[Recipient]] = set()
+        """The senders that have cost time in a leg or under a ticket, even if their fees have made up for that."""
         self.debtor_count = 0
         """How many calls of debtors were executed."""
 
@@ -63,6 +66,8 @@ class Costs:
         """Add `ms`, a result of `cost_ms`, to the costs of `transaction`."""
         if ms:
             self.by_caller[transaction.sender, transaction.to] += ms
+        if ms > 0:
+            self.costly_senders.add(transaction.sender)
         if is_executed and self._debts.has_debtors:
             self.debtor_count += self._debts.is_debtor(transaction)
 
@@ -104,7 +109,8 @@ class Debts:
             by_sender[sender] += ms
             by_contract[contract].append(ms)
         for sender, ms in by_sender.items():
-            if (debt := senders.pop(sender, 0) + ms) > 0:
+            divisor = 1 if sender in costs.costly_senders else FORGIVEN_FACTOR
+            if (debt := senders.pop(sender, 0) / divisor + ms) > 0:
                 senders[sender] = debt
         for contract, all_ms in by_contract.items():
             debt, usual_ms = contracts.pop(contract, 0), median_low(all_ms)

@@ -53,6 +53,20 @@ def test_small_costs_add_up_and_later_fees_repay_them_but_buy_no_credit():
     assert charged(1.5, debts=charged(1.5, debts=debts)).is_debtor(call(1, OTHER))
 
 
+@pytest.mark.parametrize(("more_ms", "owes"), [(0, False), (0.08, True)])
+def test_a_round_that_pays_for_itself_forgives_most_of_a_senders_debt(more_ms, owes):
+    debts = charged(-0.005, debts=charged(DEBT_MS_MIN * FORGIVEN_FACTOR + more_ms))
+    assert debts.is_debtor(call(1)) == owes
+
+
+def test_a_cheap_call_beside_a_costly_one_forgives_nothing():
+    costs = Costs(debts := charged(2 * DEBT_MS_MIN))
+    costs.note(call(1), 0.1)
+    costs.note(call(1), -0.2)
+    debts.add(costs)
+    assert debts.is_debtor(call(1))
+
+
 @pytest.mark.parametrize(("honest", "is_shared"), [(2, True), (3, False)])
 def test_new_senders_share_a_contracts_debt_only_if_most_callers_were_costly(honest, is_shared):
     debts = charged(50, 50, 50, *[-0.1] * honest)

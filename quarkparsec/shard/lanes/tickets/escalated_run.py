@@ -15,6 +15,7 @@ of fetches and of scouting runs, which are the same on any host.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Container, Mapping, Sequence, Set
 from typing import Final
 
@@ -118,6 +119,8 @@ class EscalatedRun:
         """Messages to the tickets that the runs have wounded."""
         self.took_ms = 0
         """The time from the escalation's beginning to the last answer of a lender."""
+        self.steps: Final = Counter[Task]()
+        """By transaction that has run, its fetches plus one. The escalation's time is charged in this ratio."""
         self._fetches = 0
         self._is_first = True
         """Whether the escalation's first transaction is running."""
@@ -141,8 +144,9 @@ class EscalatedRun:
         for task in tasks:
             sender = task.submitted.sender
             if sender not in held_back and self._decider.obstacle_to(task) is None:
+                fetches = self._fetches
                 self._run_one(task, ticket)
-                self._is_first = False
+                self._is_first, self.steps[task] = False, self._fetches - fetches + 1
             if self._is_over:
                 return
             if not task.is_executed:

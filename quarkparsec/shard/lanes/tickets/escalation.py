@@ -18,6 +18,7 @@ reads ends after several escalations. Only a transaction that needs something ne
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping
 from typing import Any, Final
 
@@ -110,8 +111,9 @@ class LockEscalation:
         refusals = tuple([task.refusal for task in self._tasks if task.refusal is not None])
         source, number = self._submission_id
         # All shards have waited for the escalation, so all of its time is unpaid.
-        cost_us = 1_000 * (now_ms - self._began_ms) // len(self._tasks) if self._running else 0
-        costs_us = (cost_us,) * len(self._tasks)
+        steps = self._running[0].steps if self._running else Counter[Task]()
+        step_us = 1_000 * (now_ms - self._began_ms) // max(1, steps.total())
+        costs_us = tuple([step_us * steps[task] for task in self._tasks])
         self._answer = SubmitResponse(number, self._draft.gas_left, refusals, costs_us=costs_us)
         return [(source, self._answer)]
 

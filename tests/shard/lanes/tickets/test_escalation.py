@@ -81,6 +81,18 @@ def test_a_walk_in_a_turn_takes_a_few_runs_and_fetches_each_key_once(runs):
     assert len(slots) == len(set(slots)) >= 1 + 3 * 39
 
 
+def test_the_time_of_a_turn_is_charged_to_its_calls_by_their_fetches():
+    walkers = {contract_at(1, 1): walking(2), contract_at(1, 2): walking(40)}
+    shards = FourShards({TABLE: VISITING, **walkers})
+    sent = [
+        sign(who, 0, to, gas_limit=2_000_000) for who, to in zip(PEOPLE[0], walkers, strict=False)
+    ]
+    settled = shards.run(*[in_turn(shards, call) for call in sent], turn=0, delay_ms=1)
+    (answer,) = said(settled, lanes.SubmitResponse)
+    short_us, long_us = sorted(answer.costs_us)
+    assert 0 < 4 * short_us < long_us
+
+
 @pytest.mark.slow
 def test_a_chain_of_reads_that_is_too_long_for_one_turn_ends_after_several(monkeypatch):
     monkeypatch.setattr(escalated_run, "FETCHES", 16)
