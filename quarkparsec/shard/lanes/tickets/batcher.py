@@ -239,7 +239,7 @@ class Batcher:
         if not chosen:
             return self._lock(now_ms, batch, agent)
         place = Place(router.shard_id, router.shard_count)
-        batch.scout = Scout(self._draft, place, caches.stale)
+        batch.scout = Scout(self._draft, place, caches)
         batch.unscouted.extend(chosen.items())
         batch.left_ms = [*map(self._time.left_ms, Kind)]
         return []

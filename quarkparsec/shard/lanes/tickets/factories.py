@@ -80,11 +80,6 @@ class Factory:
     pattern: FactoryPattern | None = None
     is_trusted: bool = False
     """Whether the pattern was right about the last reconnaissance run, and no call has missed since."""
-    wrong: int = 0
-    """How many runs the patterns have failed to predict."""
-    study_at: int = STUDY_RUNS
-    """The count of `wrong` at which to study a call. It doubles, so studies cost less than the runs that they are to
-    save."""
     credit: int = 0
     """By how many the recent runs that have created outnumber the others. Without credit, no run is spent on
     scouting: the function may only create now and then, like a router that adds a missing pair."""
@@ -92,7 +87,6 @@ class Factory:
     def count(self, *, has_created: bool, is_right: bool = False) -> None:
         """Record an undone run, and whether the pattern has predicted it."""
         self.is_trusted = is_right
-        self.wrong += has_created and not is_right
         self.credit = min(self.credit + 1, STUDY_RUNS) if has_created else max(0, self.credit - 1)
 
 

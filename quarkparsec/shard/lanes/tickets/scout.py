@@ -25,6 +25,7 @@ from quarkparsec.runners.patterns.study import STUDY_GAS_MAX
 from quarkparsec.runners.prediction import Finder
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
 from quarkparsec.runners.validity import gas_terms
+from quarkparsec.shard.lanes.caches import LaneCaches
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.predictor import function_of
 from quarkparsec.shard.lanes.tickets.factories import Factories, Factory, FactoryPattern
@@ -78,11 +79,12 @@ def worth_scouting(tasks: Sequence[Task], factories: Factories) -> dict[Task, Fa
 class Scout:
     """Finds the needs of one batch's calls, in the batch's order. The draft doesn't change."""
 
-    def __init__(self, draft: BlockDraft, place: Place, stale: StaleCopies) -> None:
+    def __init__(self, draft: BlockDraft, place: Place, caches: LaneCaches) -> None:
         self._draft: Final = draft
         self._place: Final = place
-        self._stale: Final = stale
-        self._journal: Final = _ScratchJournal(draft, place, stale)
+        self._stale: Final = caches.stale
+        self._predictor: Final = caches.predictor
+        self._journal: Final = _ScratchJournal(draft, place, caches.stale)
         self.runs = 0
         """How many calls have needed a run."""
         self._tried: Final[set[Factory]] = set()
@@ -110,8 +112,13 @@ class Scout:
         factory.count(
             has_created=bool(children), is_right=is_proof and _covers(guessed, found, children)
         )
-        if children and not factory.is_trusted and factory.wrong >= factory.study_at:
-            factory.pattern, factory.study_at = self._study(task), 2 * factory.wrong
+        name = function_of(task.transaction) + b"children"
+        if (
+            children
+            and not factory.is_trusted
+            and self._predictor.is_due(task.transaction, 1, name)
+        ):
+            factory.pattern = self._study(task)
         # The run doesn't report what the guess has read before it.
         return found + guessed
 
