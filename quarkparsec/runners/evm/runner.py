@@ -104,6 +104,7 @@ def run_batch(
     rules = rules_in(block)
     if rules.run_batch is not None:
         world = World(journal, block, rules, calls[0][0].sender, 0)
+        world.signature_checks = journal.signature_checks
         try:
             return rules.run_batch(world, calls, read_word, reports_accesses)  # type: ignore[no-any-return]
         except (QuarkparsecError, InvariantBroken):
@@ -151,6 +152,7 @@ def _run_once(
 ) -> Outcome:
     sender = transaction.sender
     world = World(journal, block, rules, sender, terms.gas_price, trial.out_of_time)
+    world.signature_checks = journal.signature_checks
     world.creates_at_home = block.creates_at_home(transaction)
     interpreter.watch_hashes(world, trial.hashed)
     try:

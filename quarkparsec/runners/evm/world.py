@@ -53,6 +53,7 @@ class World:
         "rules",
         "run",
         "run_call",
+        "signature_checks",
         "spreads",
         "stubs",
         "traces_transfers",
@@ -89,6 +90,8 @@ class World:
         """Contracts with other shard keys, whose code the transaction saw as a stub (`contract_rule`)."""
         self.hashed: dict[int, bytes] | None = None
         """The inputs that were hashed, by their hashes, if they are recorded (`runners.prediction`)."""
+        self.signature_checks: dict[bytes, bytes] | None = None
+        """The results of earlier signature checks, where calls are run repeatedly (`Journal.signature_checks`)."""
         self.has_access_list = False
         self.spreads = False
         """Whether the access list asks for new contracts to be spread."""

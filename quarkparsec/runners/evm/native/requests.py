@@ -175,9 +175,7 @@ class Requests:
         precompile, data = world.rules.precompiles[to], call_data(arena, start, size)
         world.check_time()
         gas = _read_gas(arena, base)[0] - precompile.gas(data)
-        is_check = to in SIGNATURE_CHECKS and gas >= 0
-        # A gateway's runs have no journal.
-        known = world.journal.signature_checks if is_check and world.journal else None
+        known = world.signature_checks if to in SIGNATURE_CHECKS and gas >= 0 else None
         try:
             if known is None or size > _SIGNATURE_BYTES_MAX:
                 output = precompile.run(data) if gas >= 0 else None
