@@ -8,7 +8,7 @@ batch is half as long as the series of calls before it that have all needed a ru
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from itertools import islice
+from itertools import islice, tee
 from math import inf
 from typing import Final
 
@@ -54,7 +54,7 @@ class RunsAhead:
             if self._runs or index != self._next_index:
                 self.clear()
             if (size := self._streak // 2) > 1:
-                self._run_batch([*islice(next_calls(), size)])
+                self._run_batch(islice(next_calls(), size))
             run = self._runs.get(call.hash)
         self._streak, self._next_index = self._streak + 1, index + 1
         if run is None or run.done is None:
@@ -64,9 +64,10 @@ class RunsAhead:
         runner.journal.add(run.added)
         return run, run.done.gas_used * self._ms_per_gas
 
-    def _run_batch(self, calls: list[Transaction]) -> None:
-        began_ms, runs = self._time.worked_ms, self._runner.run_ahead(calls)
-        self._runs = {call.hash: run for call, run in zip(calls, runs, strict=False)}
+    def _run_batch(self, calls: Iterator[Transaction]) -> None:
+        offered, taken = tee(calls)  # a batch may have gas for only a few of them
+        began_ms, runs = self._time.worked_ms, self._runner.run_ahead(offered)
+        self._runs = {call.hash: run for run, call in zip(runs, taken, strict=False)}
         if gas := sum([run.done.gas_used for run in runs if run.done]):
             # The quicker of two batches counts, so that a garbage collection puts nobody in debt.
             own = (self._time.worked_ms - began_ms) / gas
