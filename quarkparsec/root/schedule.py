@@ -284,7 +284,7 @@ class Pace:
         others = transactions - sum(report.debtor_count for report in reports)
         self._is_busy = others > CALM_TRANSACTIONS_MAX and not had_turn
         self._pause_debtors(
-            now_ms, took_ms if had_turn else sum(each.unpaid_ms for each in reports)
+            now_ms, took_ms if had_turn else sum(report.unpaid_ms for report in reports)
         )
         if had_turn:
             pauses = min(TURN_PAUSES_MAX, self._turn_gas // TURN_PAUSE_GAS)

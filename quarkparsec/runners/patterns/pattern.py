@@ -132,24 +132,25 @@ class Pattern:
         """
         count = 0
         for call, run in samples:
-            values = self.formulas.values(call, run.seen.get)
-            keys = {use.key(values): use for use in self.uses}
-            accounts = {call.sender, *[values[callee] for callee in self.callees]}
-            count += len(run.seen.keys() - keys - accounts)
-            count += sum([keys[key].is_conflict_key for key in keys.keys() - run.seen])
-            count += sum([not keys[key].amount for key in keys if run.added.get(key)])
+            uses, unnamed = self._compare(call, run)
+            count += len(unnamed) + sum(
+                [uses[key].is_conflict_key for key in uses.keys() - run.seen]
+            )
+            count += sum([not uses[key].amount for key in uses if run.added.get(key)])
         return count
 
     def judge(self, samples: Sequence[Sample]) -> None:
         """Set `is_reliable` from `samples`. One call with other keys can change a word that all calls of the later
         legs use, so at most one in eight may have any."""
-        wrong = 0
-        for call, run in samples:
-            values = self.formulas.values(call, run.seen.get)
-            named = [use.key(values) for use in self.uses]
-            named += [values[callee] for callee in self.callees]
-            wrong += bool(run.seen.keys() - named - {call.sender})
+        wrong = sum([bool(self._compare(call, run)[1]) for call, run in samples])
         self.is_reliable = 8 * wrong <= len(samples)
+
+    def _compare(self, call: Transaction, run: WordRun) -> tuple[dict[bytes, Use], set[bytes]]:
+        """Return the predicted uses of `call`, by key, and the keys of `run` that the pattern lacks."""
+        values = self.formulas.values(call, run.seen.get)
+        uses = {use.key(values): use for use in self.uses}
+        accounts = {call.sender, *[values[callee] for callee in self.callees]}
+        return uses, run.seen.keys() - uses - accounts
 
     def check(self, samples: Sequence[Sample]) -> None:
         """Refine the pattern: keep the keys that a third of `samples` confirm, and the amounts that most of them

@@ -245,7 +245,7 @@ class Submitter:
         self._sent[destination] = _Sent(item, candidates, now_ms)
         cause_of = self._work.ticket_causes.get
         self._work.tickets.causes.update(
-            [cause_of(each.transaction.sender, TicketCause.FEW_CALLS) for each in candidates]
+            [cause_of(submitted.sender, TicketCause.FEW_CALLS) for submitted in item.transactions]
         )
         return destination, item
 
