@@ -7,7 +7,7 @@ from msgspec import Struct
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.word_runner import WordRun
-from quarkparsec.shard.txpool.debts import cost_ms
+from quarkparsec.shard.txpool.debts import PAID_RUNS, cost_ms
 from quarkparsec.state.word_table import MASKS
 from quarkparsec.wire.load import UNKNOWN_GROUP
 from quarkparsec.wire.sums import Fate
@@ -77,6 +77,13 @@ class Call(Struct, gc=False):
     def is_restless(self) -> bool:
         """Whether the call's last run has found new keys or other amounts, and so needs another exchange."""
         return self.has_guessed or self.has_changed
+
+    @property
+    def has_had_its_runs(self) -> bool:
+        """Whether the call has run as often as a fee covers. A debtor's call that has begun gets those runs, too.
+        Otherwise an honest debtor whose calls need two runs could never show that it costs nothing.
+        """
+        return self.runs >= PAID_RUNS
 
     def is_as_promised(self, run: WordRun) -> bool:
         """Return whether `run` has added the amounts that were predicted for the call, ignoring the sender's account,

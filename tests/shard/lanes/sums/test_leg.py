@@ -11,7 +11,7 @@ from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.predictor import SCOUTS_MAX
 from quarkparsec.shard.lanes.sums.leg import Leg
-from quarkparsec.shard.txpool.debts import PAID_RUNS
+from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, Costs
 from tests.shard.lanes.sums.dapps import EVERYBODY, PAYING_CHASE, USERS, Do, chase, robot, swap
 from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 
@@ -84,3 +84,20 @@ def test_a_group_waits_for_another_pass_if_its_first_calls_fail(
     assert set(shards.play(*swaps, plan=plan_legs).ways) == {"s"}
     runs = Counter(passes for passes, _, _ in noted)
     assert min(passes for passes in runs if runs[passes] > SCOUTS_MAX // 2) == first_pass
+
+
+def test_honest_debtors_that_need_two_runs_lose_their_debts_although_the_unpaid_time_is_short(
+    runs,
+):
+    shards = SummingShards()
+    shards.clock = lambda: runs.total() * UNPAID_TIME_MS / 4
+    walks = [(user, chase(10 * index + 1, 1), LIGHT) for index, user in enumerate(EVERYBODY[:3])]
+    debts = shards.caches[0].debts
+    costs = Costs(debts)
+    costs.by_caller.update({(user.recipient, None): DEBT_MS_MIN for user, _, _ in walks})
+    costs.costly_senders.update(user.recipient for user, _, _ in walks)
+    debts.add(costs)
+    assert debts.has_debtors
+    assert shards.play(*walks, plan=legs_at(0)).ways == "sss"
+    shards.caches[0].begin_block(shards.epoch + 1)
+    assert not debts.has_debtors
