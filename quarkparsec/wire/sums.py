@@ -80,6 +80,8 @@ class Standing(Struct, frozen=True, array_like=True):
     """The shards that all legs must include from the next exchange on."""
     is_scouting: bool = False
     """Whether the first calls of a group have failed on guesses, so that the leg has yet to find the group's keys."""
+    has_strays: bool = False
+    """Whether the leg has run a call with conflict keys that its source hadn't put into a group."""
 
 
 class Promise(Struct, frozen=True, tag=True, array_like=True):
