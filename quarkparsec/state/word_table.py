@@ -176,12 +176,15 @@ class WordTable:
         if self.shard.owns(shard_key):
             row = self.shard.row(holder)
             return self.shard.word(row, slot) if slot else row.nonce * NONCE + row.balance
-        word = self._recent.get(key)
-        if word is None and (word := self.stale.seen_word(holder + slot)) is None:
-            if not slot:
-                return account.balance if (account := self.stale.contract(holder)) else 0
-            return self._usual_words.get(instruction, 0 if is_variable(slot) else self.unseen_word)
-        return word
+        if (word := self._recent.get(key)) is not None:
+            return word
+        if not slot:
+            return account.balance if (account := self.stale.contract(holder)) else 0
+        # A stale zero is often the word just before a ticket first wrote it, and a wrong zero makes most calls fail.
+        if word := self.stale.seen_word(holder + slot):
+            return word
+        is_zero = word is not None or is_variable(slot)
+        return self._usual_words.get(instruction, 0 if is_zero else self.unseen_word)
 
     # --- what the journal asks (`readers.protocols`)
 
