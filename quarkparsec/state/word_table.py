@@ -6,8 +6,8 @@
     recipient ‖ EXISTS   0. The owner refuses this key unless the account exists
 
 A word that the table lacks is *guessed*, and so is whether an account of another shard has code. The table's user
-must have the owners confirm both. A word that the shard has never seen is guessed to be what the same
-instruction usually finds: so an unknown holder has enough tokens, and isn't on the blocklist.
+must have the owners confirm both. A word that the shard has never seen, or only as zero, is guessed to be what
+the same instruction usually finds: so an unknown holder has enough tokens, and isn't on the blocklist.
 
 A run that would change more than these words is *barred*.
 """
@@ -168,23 +168,22 @@ class WordTable:
         raise KeysNeeded
 
     def _guess(self, key: bytes, instruction: int) -> int:
-        """Return the first value for `key`: the real one if this shard holds it, or else a recently seen one, or
-        the usual one for `instruction`, or a default."""
+        """Return the first value for `key`: the real one if this shard holds it, or else a recently seen one that
+        isn't zero, or the usual one for `instruction`, or a default."""
         (holder, shard_key), slot = self.place(key), Slot(key[RECIPIENT_BYTES:])
         if slot == EXISTS:
             return 0
         if self.shard.owns(shard_key):
             row = self.shard.row(holder)
             return self.shard.word(row, slot) if slot else row.nonce * NONCE + row.balance
-        if (word := self._recent.get(key)) is not None:
-            return word
-        if not slot:
+        word = self._recent.get(key)
+        if word is None and not slot:
             return account.balance if (account := self.stale.contract(holder)) else 0
-        # A stale zero is often the word just before a ticket first wrote it, and a wrong zero makes most calls fail.
-        if word := self.stale.seen_word(holder + slot):
-            return word
-        is_zero = word is not None or is_variable(slot)
-        return self._usual_words.get(instruction, 0 if is_zero else self.unseen_word)
+        if word is None:
+            word = self.stale.seen_word(holder + slot)
+        # An old zero is often the word just before its first write, and a wrong zero makes most calls fail.
+        default = 0 if word == 0 or is_variable(slot) else self.unseen_word
+        return word or self._usual_words.get(instruction, default)
 
     # --- what the journal asks (`readers.protocols`)
 
