@@ -170,6 +170,8 @@ class Census(Struct, frozen=True, array_like=True):
     """The gas that the other transactions need in each shard's block."""
     summing_senders: int = 0
     ticket_senders: int = 0
+    block_room: int = 0
+    """The leg's capacity if time were no limit. Tickets take their gas from this, and have time of their own."""
 
 
 class LegPlan(Struct, frozen=True, array_like=True):

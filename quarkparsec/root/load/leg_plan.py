@@ -107,8 +107,9 @@ def _choose(
         is_worthwhile = len(capacities) < count and (nearby[shard_id] or shard_id in participants)
         if not is_worthwhile and capacities.total() >= 2 * total:
             break
-        room = census[shard_id].room if shard_id in census else usual
-        capacities[shard_id] = max(room // 2, room - reserved[shard_id])
+        own = census.get(shard_id, Census(usual))
+        block_room = own.block_room or own.room
+        capacities[shard_id] = min(own.room, max(block_room // 2, block_room - reserved[shard_id]))
     return capacities
 
 

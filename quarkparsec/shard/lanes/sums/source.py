@@ -120,6 +120,7 @@ class Source:
             dict(reserved),
             len(counts),
             len(ticket_senders),
+            room,
         )
 
     def deal(self, plan: LegPlan) -> dict[ShardId, list[Call]]:
@@ -182,8 +183,11 @@ class Source:
         worst = Fate.BARRED if is_whole else Fate.UNSETTLED
         if failed := [call for call in stopped.values() if Fate.UNSETTLED <= call.fate <= worst]:
             self._note_misfits(failed)
-        for call in failed:
-            if call.fate is Fate.UNSETTLED:
+        unsettled = [call for call in failed if call.fate is Fate.UNSETTLED]
+        callers = Counter([function_of(call.transaction) for call in unsettled])
+        for call in unsettled:
+            # A ranked call never returns to the sums. If many fail alike, the shards may only be learning.
+            if call.is_debtor or callers[function_of(call.transaction)] == 1:
                 self._count_misses(call, misses[call.transaction.hash])
         self._work.ticket_causes.update(
             {
