@@ -167,6 +167,10 @@ class WordTable:
         self.read.add(_NO_KEY)
         raise KeysNeeded
 
+    def bars_only_existence(self, keys: Iterable[bytes]) -> bool:
+        """Return whether all of `keys` that are barred end with EXISTS."""
+        return all(key[RECIPIENT_BYTES:] == EXISTS for key in self.barred.intersection(keys))
+
     def _guess(self, key: bytes, instruction: int) -> int:
         """Return the first value for `key`: the real one if this shard holds it, or else a recently seen one that
         isn't zero, or the usual one for `instruction`, or a default."""

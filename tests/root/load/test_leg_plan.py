@@ -161,6 +161,13 @@ def test_other_transactions_reserve_at_most_half_of_a_leg(reserved, room):
     assert given == pytest.approx(room * GAS, abs=ROUNDING)
 
 
+@pytest.mark.parametrize(("reserved", "room"), [(400, 600), (401, 599)])
+def test_they_take_no_gas_from_a_leg_that_time_limits_while_its_block_has_room(reserved, room):
+    census = census_of((1, NO_GROUP, 1_000), reserved={0: reserved * GAS})
+    given = plan_legs({0: replace(census, block_room=1_000 * GAS)}, [0], [0], 0)[0].free_gas[0]
+    assert given == pytest.approx(room * GAS, abs=ROUNDING)
+
+
 @pytest.mark.parametrize(("calls", "legs"), [(300, 1), (301, 2)])
 def test_a_further_shard_gets_a_leg_once_the_others_would_be_over_half_full(calls, legs):
     assert len(plan_legs({0: census_of((1, NO_GROUP, calls))}, [0], SHARDS, 0)[0].legs) == legs

@@ -1,6 +1,7 @@
 """A leg bounds the runs for which nobody pays, exactly at its limits."""
 
 from collections import Counter
+from unittest.mock import MagicMock
 
 import pytest
 
@@ -10,9 +11,24 @@ from quarkparsec.runners.patterns.word_runner import WordRun
 from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.predictor import SCOUTS_MAX
+from quarkparsec.shard.lanes.sums.call import Call
 from quarkparsec.shard.lanes.sums.leg import Leg
 from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, Costs
-from tests.shard.lanes.sums.dapps import EVERYBODY, PAYING_CHASE, USERS, Do, chase, robot, swap
+from quarkparsec.state.word_table import EXISTS
+from quarkparsec.wire.sums import Fate, Standing
+from tests.runners.scene import Scene
+from tests.shard.lanes.sums.dapps import (
+    CHASE,
+    EVERYBODY,
+    MINT,
+    PAYING_CHASE,
+    POOL,
+    USERS,
+    Do,
+    chase,
+    robot,
+    swap,
+)
 from tests.shard.lanes.sums.summing_shards import SummingShards, legs_at
 
 ANN, LIGHT = USERS[0][0], {"gas_limit": 400_000}
@@ -90,14 +106,51 @@ def test_honest_debtors_that_need_two_runs_lose_their_debts_although_the_unpaid_
     runs,
 ):
     shards = SummingShards()
-    shards.clock = lambda: runs.total() * UNPAID_TIME_MS / 4
+    shards.clock = lambda: runs.total() * 0.4 * UNPAID_TIME_MS
     walks = [(user, chase(10 * index + 1, 1), LIGHT) for index, user in enumerate(EVERYBODY[:3])]
     debts = shards.caches[0].debts
     costs = Costs(debts)
-    costs.by_caller.update({(user.recipient, None): DEBT_MS_MIN for user, _, _ in walks})
+    costs.by_caller.update({(user.recipient, CHASE): DEBT_MS_MIN for user, _, _ in walks})
     costs.costly_senders.update(user.recipient for user, _, _ in walks)
     debts.add(costs)
     assert debts.has_debtors
     assert shards.play(*walks, plan=legs_at(0)).ways == "sss"
     shards.caches[0].begin_block(shards.epoch + 1)
     assert not debts.has_debtors
+
+
+def lone_leg(earlier_legs=0):
+    """A leg without calls, and a call for it. The leg's runs are whatever a test makes them."""
+    work, time = MagicMock(), MagicMock()
+    work.draft.context = Scene().block
+    leg = Leg(work, MagicMock(), time, MagicMock(), earlier_legs)
+    return leg, Call(Scene().transaction(POOL), 0, 0, 1, promised={})
+
+
+@pytest.mark.parametrize(
+    ("has_strays", "has_guessed", "fate"),
+    [(False, False, Fate.UNSETTLED), (True, False, Fate.RETURNED), (True, True, Fate.UNSETTLED)],
+)
+def test_a_call_isnt_blamed_for_changes_behind_a_leg_with_strays(has_strays, has_guessed, fate):
+    leg, call = lone_leg(earlier_legs=1)
+    call.runs, call.has_changed, call.has_guessed = PAID_RUNS, True, has_guessed
+    leg._take_standings([Standing(1, 0, False, True, has_strays=has_strays)])
+    leg._leave_to_tickets(call)
+    assert call.fate is fate
+
+
+@pytest.mark.parametrize(
+    ("status", "barred", "fate"),
+    [(1, POOL + EXISTS, Fate.BARRED), (0, POOL + EXISTS, Fate.LATER), (0, MINT, Fate.BARRED)],
+)
+def test_two_barred_runs_on_guesses_bar_a_call_unless_they_have_only_undone_writes(
+    status, barred, fate, monkeypatch
+):
+    leg, call = lone_leg()
+    leg.table.guessed.add(POOL)
+    leg.table.barred.add(barred)
+    run = WordRun(MagicMock(status=status, row_credits=()), {POOL: 0, barred: 0}, {}, True)
+    monkeypatch.setattr(leg._ahead, "run", lambda *_: (run, 0))
+    for _ in range(2):
+        leg._run(call, is_closing=False)
+    assert call.fate is fate

@@ -89,6 +89,17 @@ def test_the_runs_on_guesses_of_an_unsettled_call_count_as_misses(guessed_runs, 
 
 
 @pytest.mark.parametrize(
+    ("callers", "is_debtor", "stage"),
+    [(1, False, Stage.RANKED), (2, False, Stage.ORDINARY), (2, True, Stage.RANKED)],
+)
+def test_of_several_callers_that_fail_alike_only_debtors_are_ranked(callers, is_debtor, stage):
+    source = source_with(calls := [call_of(sender) for sender in range(callers)])
+    calls[0].is_debtor = is_debtor
+    source.settle([(call, (Fate.UNSETTLED, 2)) for call in calls])
+    assert source._work.deferred[calls[0].transaction.sender][0].stage is stage
+
+
+@pytest.mark.parametrize(
     ("gas_left", "leg_gas", "room"),
     [(10**6, 0, 960_000), (10**6, 959_999, 959_999), (10**6, 960_001, 960_000)],
 )
