@@ -79,11 +79,16 @@ class Call(Struct, gc=False):
         return self.has_guessed or self.has_changed
 
     @property
-    def has_had_its_runs(self) -> bool:
+    def has_used_paid_runs(self) -> bool:
         """Whether the call has run as often as a fee covers. A debtor's call that has begun gets those runs, too.
         Otherwise an honest debtor whose calls need two runs could never show that it costs nothing.
         """
         return self.runs >= PAID_RUNS
+
+    @property
+    def is_unsettled(self) -> bool:
+        """Whether the call still needs another exchange after the runs that a fee covers."""
+        return self.is_restless and self.has_used_paid_runs
 
     def is_as_promised(self, run: WordRun) -> bool:
         """Return whether `run` has added the amounts that were predicted for the call, ignoring the sender's account,

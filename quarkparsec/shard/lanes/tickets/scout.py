@@ -112,12 +112,8 @@ class Scout:
         factory.count(
             has_created=bool(children), is_right=is_proof and _covers(guessed, found, children)
         )
-        name = function_of(task.transaction) + b"children"
-        if (
-            children
-            and not factory.is_trusted
-            and self._predictor.is_due(task.transaction, 1, name)
-        ):
+        call, is_wrong = task.transaction, children and not factory.is_trusted
+        if is_wrong and self._predictor.is_due(call, 1, function_of(call) + b"children"):
             factory.pattern = self._study(task)
         # The run doesn't report what the guess has read before it.
         return found + guessed

@@ -13,6 +13,7 @@ from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.predictor import SCOUTS_MAX
 from quarkparsec.shard.lanes.sums.call import Call
 from quarkparsec.shard.lanes.sums.leg import Leg
+from quarkparsec.shard.lanes.sums.scouts import Scouts
 from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, Costs
 from quarkparsec.state.word_table import EXISTS
 from quarkparsec.wire.sums import Fate, Standing
@@ -58,7 +59,7 @@ def test_eight_unknown_calls_run_on_guesses(count, noted):
 
 
 def test_a_call_leaves_with_its_fourth_change(noted, monkeypatch):
-    monkeypatch.setattr(Leg, "_is_scout", lambda *_: False)  # whose changes wouldn't count
+    monkeypatch.setattr(Scouts, "is_unknown", lambda *_: False)  # whose changes wouldn't count
     played = SummingShards().play((ANN, (PAYING_CHASE, b"walk"), LIGHT))
     assert [each.needs_turn for each in played.settled.learned] == [True]
     assert max(changes for _, changes, _ in noted) == 4

@@ -1,0 +1,64 @@
+"""Lets a few calls of a leg run on guesses, the *scouts*, while similar calls wait for what those find.
+
+Calls of a layout without a pattern wait until one of them has run without guesses, and can be studied. Calls of a
+group without a reliable pattern wait for the group's words, which another leg may have changed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Sequence
+from typing import Final
+
+from quarkparsec.shard.lanes.predictor import SCOUTS_MAX, layout_of
+from quarkparsec.shard.lanes.sums.call import Call
+from quarkparsec.types import Recipient
+from quarkparsec.wire.sums import Standing
+
+
+class Scouts:
+    """Chooses the scouts among the calls of one leg."""
+
+    def __init__(self) -> None:
+        self.senders: Final = defaultdict[bytes, list[Recipient]](list)
+        """By unknown layout, the senders of its calls in this pass."""
+        self.known_layouts: Final[set[bytes]] = set()
+        """The layouts of which a call has run without guesses, or was barred."""
+        self.has_failed = False
+        """Whether a group's scout has failed on guesses in the first pass, and so hasn't found the group's keys."""
+        self._group_calls: Final = Counter[int]()
+        """By group, how many calls without a reliable pattern have asked for their first run."""
+        self._is_first_pass = self._groups_wait = True
+
+    def begin_pass(self, standings: Sequence[Standing], *, is_first: bool) -> None:
+        """Begin a pass, after an exchange in which all legs had these `standings`."""
+        self.senders.clear()
+        self._is_first_pass, self.has_failed = is_first, False
+        # A leg whose scout has failed changes its sums once more. Waiting is quicker than running all groups again.
+        self._groups_wait = is_first or any(leg.is_scouting for leg in standings)
+
+    def is_unknown(self, call: Call) -> bool:
+        """Return whether `call` has no access pattern, and no call of its layout has run without guesses yet."""
+        return call.pattern is None and layout_of(call.transaction) not in self.known_layouts
+
+    def waits_for_layout(self, call: Call) -> bool:
+        """Count `call`, which `is_unknown`, and return whether it waits in this pass. Scouts have different senders."""
+        senders = self.senders[layout_of(call.transaction)]
+        senders.append(call.transaction.sender)
+        return len(senders) > SCOUTS_MAX or senders.count(call.transaction.sender) > 1
+
+    def is_in_waiting_group(self, call: Call) -> bool:
+        """Return whether only the scouts of the group of `call` run in this pass."""
+        is_unreliable = call.pattern is not None and not call.pattern.is_reliable
+        return self._groups_wait and is_unreliable and call.group >= 0
+
+    def waits_for_group(self, call: Call) -> bool:
+        """Count `call`, which hasn't run yet, and return whether it waits for its group's scouts in this pass."""
+        if not self.is_in_waiting_group(call):
+            return False
+        self._group_calls[call.group] += 1
+        return self._group_calls[call.group] > SCOUTS_MAX // 2
+
+    def note_failure(self, call: Call) -> None:
+        """Record that a run of `call` has failed on guesses."""
+        self.has_failed |= self._is_first_pass and self.is_in_waiting_group(call)
