@@ -42,7 +42,7 @@ class Scouts:
         return call.pattern is None and layout_of(call.transaction) not in self.known_layouts
 
     def waits_for_layout(self, call: Call) -> bool:
-        """Count `call`, which `is_unknown`, and return whether it waits in this pass. Scouts have different senders."""
+        """Count `call`, which `is_unknown`, and return whether it waits in this pass. A sender gets one scout."""
         senders = self.senders[layout_of(call.transaction)]
         senders.append(call.transaction.sender)
         return len(senders) > SCOUTS_MAX or senders.count(call.transaction.sender) > 1
