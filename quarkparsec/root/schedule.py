@@ -86,6 +86,12 @@ UNPAID_PAUSES: Final = 6
 """While other transactions keep the blocks busy, debtors and lock escalations pause for this many times the unpaid
 time of their last epoch. So they cost the others about a seventh of their time."""
 
+BUSY_MEMORY_MS: Final = 1_000
+"""Debtors still pause for so long after the last busy block. Clients that wait for their receipts leave such gaps."""
+
+PAUSED_EPOCH_MS: Final = 50
+"""The least interval after an empty block while debtors pause, whose waiting calls keep asking for blocks."""
+
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long. With a long
 `min_epoch_ms`, the threshold is instead twice the time that heavy transactions may take in a block."""
@@ -176,8 +182,8 @@ class Pace:
         """The duration of the last epoch without unpaid time."""
         self._takes_debtors = True
         """Whether the last attempt was planned with debtors."""
-        self._is_busy = False
-        """Whether the last block was busy without the debtors' calls, and had no lock escalation."""
+        self._busy_until_ms = 0
+        """Until when the chain counts as busy, after a block that was so without debtors' calls and escalations."""
         self._wanting: Final[dict[ShardId, int]] = {}
         """The shards that have requested a lock escalation, oldest request first, with the gas of their latest
         request."""
@@ -195,7 +201,7 @@ class Pace:
         Right after a slow epoch, none may. In the cautious minute after a long one, only one shard of each slave runs
         heavy transactions, and none does in an epoch with an escalation.
         """
-        is_early = self._is_busy and now_ms < self._unpaid_due_ms
+        is_early = now_ms < min(self._busy_until_ms, self._unpaid_due_ms)
         takes_debtors = self._takes_debtors = not is_early and now_ms >= self._light_until_ms
         if now_ms < self._light_until_ms:
             return SlowWork()
@@ -264,6 +270,11 @@ class Pace:
         self._confirmations = self._genesis.confirmations if transactions else left
         quiet_ms = max(0, self._quiet_until_ms - self.opened_ms) + POLLED_EPOCH_MS
         self._quiet_until_ms = self.opened_ms + min(QUIET_MS_MAX, quiet_ms)
+        reports, self._reports = self._reports, ()
+        others, is_empty = (
+            transactions - sum(report.debtor_count for report in reports),
+            not transactions,
+        )
         # Discount the transactions that the delay has added. They must not make the block count as busy, or a wallet
         # would wait longer while a script is sending.
         transactions = int(transactions * self._usual_share)
@@ -275,14 +286,15 @@ class Pace:
         least_ms = self._genesis.min_epoch_ms if least_ms is None else least_ms
         self._interval_ms = max(least_ms, busy_ms + backlog_ms)
         self.backlog_ms = max(backlog_ms, self._genesis.min_epoch_ms - BUSY_EPOCH_MS)
-        reports, self._reports = self._reports, ()
         had_turn = any(report.has_run_turn for report in reports)
         was_heavy = sum(report.heavy_ms for report in reports) >= self._long_ms // 2
         is_long = took_ms >= self._long_ms and (was_heavy or had_turn)
         if is_long or had_turn:
             self._light_until_ms = now_ms + took_ms
-        others = transactions - sum(report.debtor_count for report in reports)
-        self._is_busy = others > CALM_TRANSACTIONS_MAX and not had_turn
+        if others > CALM_TRANSACTIONS_MAX and not had_turn:
+            self._busy_until_ms = now_ms + BUSY_MEMORY_MS
+        elif is_empty and now_ms < min(self._busy_until_ms, self._unpaid_due_ms):
+            self._interval_ms = max(self._interval_ms, PAUSED_EPOCH_MS)
         self._pause_debtors(
             now_ms, took_ms if had_turn else sum(report.unpaid_ms for report in reports)
         )

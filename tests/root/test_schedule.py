@@ -252,6 +252,22 @@ def test_debtors_only_pause_while_other_transactions_keep_the_blocks_busy(debtor
     assert slow_work(made, 2_200).takes_debtors != is_paused
 
 
+@pytest.mark.parametrize(("gap_ms", "is_paused"), [(999, True), (1_000, False)])
+def test_a_gap_of_under_a_second_in_the_others_load_doesnt_end_the_pause(gap_ms, is_paused):
+    made = pace()
+    run_epoch(made, 2_000, 400, unpaid_ms=400)
+    run_epoch(made, 2_900, 10, transactions=0)
+    assert slow_work(made, 2_400 + gap_ms).takes_debtors != is_paused
+
+
+@pytest.mark.parametrize(("unpaid_ms", "interval_ms"), [(0, 10), (400, 50)])
+def test_paused_debtors_cause_few_empty_blocks(unpaid_ms, interval_ms):
+    made = pace(10)
+    run_epoch(made, 2_000, 400, unpaid_ms=unpaid_ms)
+    run_epoch(made, 2_900, 1, transactions=0)
+    assert made.due_ms((), 0, is_awaited=True, has_dormant=True) == 2_900 + interval_ms
+
+
 def test_after_a_long_turn_epochs_take_either_a_turn_or_heavy_transactions() -> None:
     made, chosen = pace(50), []
     made.lanes_ended([report(has_run_turn=True)])
