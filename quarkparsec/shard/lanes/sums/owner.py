@@ -48,6 +48,8 @@ class Owner:
     """
 
     def __init__(self, draft: BlockDraft, leg_count: int) -> None:
+        # An undone last run of lane 1 leaves its placeholders among the entries, where they would seem to live here.
+        draft.state.borrowed.release()
         self._draft: Final = draft
         self._shard: Final = draft.state.shard
         self._promised: Final = [dict[bytes, int]() for _ in range(leg_count)]
