@@ -61,7 +61,7 @@ def _ranks_only_its_contract(learned, firsts):
     return [each for each in ranked_with(learned, firsts) if each.transaction.to in contracts]
 
 
-def _orders_by_arrival(_, oldest_first):
+def _orders_by_arrival(_, oldest_first, _debts):
     return [oldest_first, oldest_first[::-1], oldest_first]
 
 

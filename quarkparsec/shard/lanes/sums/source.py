@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import chain
+from itertools import chain, takewhile
 from statistics import median_low
 from typing import Final
 from zlib import crc32
@@ -176,7 +176,8 @@ class Source:
                 # The queue may be empty, if an authorization has used the nonce of an earlier call.
                 del deferred[sender][:1]
             elif stopped.setdefault(sender, call).fate is Fate.LATER:
-                deferred[sender].clear()
+                # Payments before its first call needn't wait for room in that call's leg.
+                deferred[sender][:] = takewhile(lambda first: not first.runs_code, deferred[sender])
         self._work.deferred = {sender: queue for sender, queue in deferred.items() if queue}
         # A call that is barred by an absent shard says nothing about others.
         is_whole = len(self._lane_router.present) == self._lane_router.shard_count
