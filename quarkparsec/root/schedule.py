@@ -202,9 +202,9 @@ class Pace:
         heavy transactions, and none does in an epoch with an escalation.
         """
         is_early = now_ms < min(self._busy_until_ms, self._unpaid_due_ms)
-        takes_debtors = self._takes_debtors = not is_early and now_ms >= self._light_until_ms
+        takes_debtors = self._takes_debtors = not is_early
         if now_ms < self._light_until_ms:
-            return SlowWork()
+            return SlowWork(takes_debtors=takes_debtors)
         is_cautious = now_ms < self._cautious_until_ms
         yields = self._had_turn or (bool(self._behind) and now_ms < self._turn_due_ms)
         turn = None if is_early or (is_cautious and yields) else self._next_turn(present)
@@ -293,6 +293,8 @@ class Pace:
             self._light_until_ms = now_ms + took_ms
         if others > CALM_TRANSACTIONS_MAX and not had_turn:
             self._busy_until_ms = now_ms + BUSY_MEMORY_MS
+        elif had_turn and self.opened_ms < self._busy_until_ms:
+            self._busy_until_ms += took_ms  # the others couldn't show their load meanwhile
         elif is_empty and now_ms < min(self._busy_until_ms, self._unpaid_due_ms):
             self._interval_ms = max(self._interval_ms, PAUSED_EPOCH_MS)
         self._pause_debtors(
