@@ -7,7 +7,8 @@ from msgspec import Struct
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.word_runner import WordRun
-from quarkparsec.shard.txpool.debts import PAID_RUNS, cost_ms
+from quarkparsec.shard.candidate import Kind, kind_of
+from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, cost_ms
 from quarkparsec.state.word_table import MASKS
 from quarkparsec.wire.load import UNKNOWN_GROUP
 from quarkparsec.wire.sums import Fate
@@ -87,8 +88,13 @@ class Call(Struct, gc=False):
 
     @property
     def is_unsettled(self) -> bool:
-        """Whether the call still needs another exchange after the runs that a fee covers."""
-        return self.is_restless and self.has_used_paid_runs
+        """Whether the call still needs another exchange after the runs that a fee covers, or after two slow ones."""
+        return self.is_restless and (self.has_used_paid_runs or (self.is_slow and self.runs > 1))
+
+    @property
+    def is_slow(self) -> bool:
+        """Whether the call is heavy, and its last run would make a debtor. A few such runs fill a leg's time."""
+        return self.took_ms >= DEBT_MS_MIN and kind_of(self.transaction) is Kind.HEAVY
 
     def is_as_promised(self, run: WordRun) -> bool:
         """Return whether `run` has added the amounts that were predicted for the call, ignoring the sender's account,

@@ -177,7 +177,9 @@ class Source:
                 del deferred[sender][:1]
             elif stopped.setdefault(sender, call).fate is Fate.LATER:
                 # Payments before its first call needn't wait for room in that call's leg.
-                deferred[sender][:] = takewhile(lambda first: not first.runs_code, deferred[sender])
+                deferred[sender][:] = takewhile(
+                    lambda first: not first.runs_code, deferred[sender]
+                )
         self._work.deferred = {sender: queue for sender, queue in deferred.items() if queue}
         # A call that is barred by an absent shard says nothing about others.
         is_whole = len(self._lane_router.present) == self._lane_router.shard_count
@@ -187,8 +189,9 @@ class Source:
         unsettled = [call for call in failed if call.fate is Fate.UNSETTLED]
         callers = Counter([function_of(call.transaction) for call in unsettled])
         for call in unsettled:
-            # A ranked call never returns to the sums. If many fail alike, the shards may only be learning.
-            if call.is_debtor or callers[function_of(call.transaction)] == 1:
+            # A ranked call never returns to the sums. If many light ones fail alike, the shards may only be learning.
+            is_heavy = call.transaction.gas_limit >= HEAVY_GAS_MIN
+            if is_heavy or call.is_debtor or callers[function_of(call.transaction)] == 1:
                 self._count_misses(call, misses[call.transaction.hash])
         self._work.ticket_causes.update(
             {
