@@ -59,9 +59,11 @@ class Line:
             """Return the sort key for round-robin by contract. Among equal debts, the lowest gas limit comes
             first.
             """
-            to = item.transaction.to
-            seen[to] += 1
-            return seen[to], debts.of(item.transaction), item.transaction.gas_limit
+            call = item.transaction
+            seen[call.to] += 1
+            # An ordinary call misses once, too, and its fee repays that as soon as it runs again.
+            owed_ms = (0, 0) if item.candidate.misses == 1 else debts.of(call)
+            return seen[call.to], owed_ms, call.gas_limit
 
         return [sorted(oldest_first, key=share), oldest_first[::-1], oldest_first]
 
