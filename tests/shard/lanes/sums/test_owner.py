@@ -26,6 +26,7 @@ def test_a_placeholder_that_lane_1_has_left_doesnt_seem_to_live_at_its_home():
     shards, home = SummingShards(), home_key(AWAY_ROBOT) % SHARD_COUNT
     state, context = shards.read_state(home, shards.stores[home]), shards.context()
     draft = BlockDraft(context.working_state(state, state.place), context)
+    draft.state.borrowed.missing.begin(is_reconnaissance=True)
     draft.state.borrowed.find(AWAY_ROBOT)
     promise = Promise(1, Standing(1, 0, False, True), {AWAY_ROBOT: b"\1"}, [], [], [])
     (answer,) = owner.Owner(draft, 1).answer([promise])
