@@ -89,9 +89,6 @@ time of their last epoch. So they cost the others about a seventh of their time.
 BUSY_MEMORY_MS: Final = 1_000
 """Debtors still pause for so long after the last busy block. Clients that wait for their receipts leave such gaps."""
 
-PAUSED_EPOCH_MS: Final = 50
-"""The least interval after an empty block while debtors pause, whose waiting calls keep asking for blocks."""
-
 LONG_EPOCH_MS: Final = 500
 """An epoch that takes this long is followed by light ones, if heavy transactions have taken half as long. With a long
 `min_epoch_ms`, the threshold is instead twice the time that heavy transactions may take in a block."""
@@ -296,7 +293,9 @@ class Pace:
         elif had_turn and self.opened_ms < self._busy_until_ms:
             self._busy_until_ms += took_ms  # the others couldn't show their load meanwhile
         elif is_empty and now_ms < min(self._busy_until_ms, self._unpaid_due_ms):
-            self._interval_ms = max(self._interval_ms, PAUSED_EPOCH_MS)
+            # The debtors' calls keep asking for blocks. Let those get rarer without delaying the others much.
+            gap_ms = now_ms + BUSY_MEMORY_MS - self._busy_until_ms
+            self._interval_ms = max(self._interval_ms, gap_ms // UNPAID_PAUSES)
         self._pause_debtors(
             now_ms, took_ms if had_turn else sum(report.unpaid_ms for report in reports)
         )

@@ -217,7 +217,7 @@ def test_an_epoch_with_a_turn_is_followed_by_light_ones_for_as_long() -> None:
     made = pace(50)
     made.lanes_ended([report(has_run_turn=True, wants_turn=True)])
     made.committed(START_MS + 90, 0)
-    assert slow_work(made, START_MS + 179) == SlowWork()
+    assert slow_work(made, START_MS + 179) == SlowWork(takes_debtors=True)
     assert slow_work(made, START_MS + 180) == SlowWork(frozenset(range(4)), 0, takes_debtors=True)
 
 
@@ -260,7 +260,7 @@ def test_a_gap_of_under_a_second_in_the_others_load_doesnt_end_the_pause(gap_ms,
     assert slow_work(made, 2_400 + gap_ms).takes_debtors != is_paused
 
 
-@pytest.mark.parametrize(("unpaid_ms", "interval_ms"), [(0, 10), (400, 50)])
+@pytest.mark.parametrize(("unpaid_ms", "interval_ms"), [(0, 10), (400, 501 // 6)])
 def test_paused_debtors_cause_few_empty_blocks(unpaid_ms, interval_ms):
     made = pace(10)
     run_epoch(made, 2_000, 400, unpaid_ms=unpaid_ms)

@@ -73,7 +73,7 @@ def test_calls_that_take_tickets_keep_four_fifths_of_their_rate_with_ten_times_t
 
 def test_a_sender_whose_calls_never_settle_costs_the_others_less_than_a_fifth():
     alone = BacklogWorld("total", BACKLOG).run().per_s
-    world = BacklogWorld("total", BACKLOG, unsettled_calls(4 * BACKLOG), blocks=30)
+    world = BacklogWorld("total", BACKLOG, unsettled_calls(4 * BACKLOG), blocks=48)
     require(world.run().per_s >= 0.8 * alone, "one sender takes the others' time")
     assert 0 < world.extra_done < BACKLOG
 
