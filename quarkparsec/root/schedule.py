@@ -268,10 +268,8 @@ class Pace:
         quiet_ms = max(0, self._quiet_until_ms - self.opened_ms) + POLLED_EPOCH_MS
         self._quiet_until_ms = self.opened_ms + min(QUIET_MS_MAX, quiet_ms)
         reports, self._reports = self._reports, ()
-        others, is_empty = (
-            transactions - sum(report.debtor_count for report in reports),
-            not transactions,
-        )
+        others = transactions - sum(report.debtor_count for report in reports)
+        is_empty = not transactions
         # Discount the transactions that the delay has added. They must not make the block count as busy, or a wallet
         # would wait longer while a script is sending.
         transactions = int(transactions * self._usual_share)
