@@ -198,7 +198,7 @@ class Pace:
         Right after a slow epoch, none may. In the cautious minute after a long one, only one shard of each slave runs
         heavy transactions, and none does in an epoch with an escalation.
         """
-        is_early = now_ms < min(self._busy_until_ms, self._unpaid_due_ms)
+        is_early = self._are_debtors_paused(now_ms)
         takes_debtors = self._takes_debtors = not is_early
         if now_ms < self._light_until_ms:
             return SlowWork(takes_debtors=takes_debtors)
@@ -218,6 +218,9 @@ class Pace:
         chosen = [min(slave_shards, key=self._place_in_line) for slave_shards in together.values()]
         self._chosen_ms.update(dict.fromkeys(chosen, now_ms))
         return SlowWork(frozenset(chosen), takes_debtors=takes_debtors)
+
+    def _are_debtors_paused(self, now_ms: int) -> bool:
+        return now_ms < min(self._busy_until_ms, self._unpaid_due_ms)
 
     def _place_in_line(self, shard_id: ShardId) -> tuple[bool, int]:
         """Return the sort key for choosing the shard of a slave that runs heavy transactions: shards with deferred
@@ -290,7 +293,7 @@ class Pace:
             self._busy_until_ms = now_ms + BUSY_MEMORY_MS
         elif had_turn and self.opened_ms < self._busy_until_ms:
             self._busy_until_ms += took_ms  # the others couldn't show their load meanwhile
-        elif is_empty and now_ms < min(self._busy_until_ms, self._unpaid_due_ms):
+        elif is_empty and self._are_debtors_paused(now_ms):
             # The debtors' calls keep asking for blocks. Let those get rarer without delaying the others much.
             gap_ms = now_ms + BUSY_MEMORY_MS - self._busy_until_ms
             self._interval_ms = max(self._interval_ms, gap_ms // UNPAID_PAUSES)

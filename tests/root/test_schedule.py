@@ -260,6 +260,14 @@ def test_a_gap_of_under_a_second_in_the_others_load_doesnt_end_the_pause(gap_ms,
     assert slow_work(made, 2_400 + gap_ms).takes_debtors != is_paused
 
 
+@pytest.mark.parametrize(("at_ms", "is_paused"), [(3_899, True), (3_900, False)])
+def test_a_turn_doesnt_count_as_a_gap_in_the_others_load(at_ms, is_paused):
+    made = pace()
+    run_epoch(made, 2_000, 100)
+    run_epoch(made, 2_100, 800, transactions=1, has_run_turn=True)
+    assert slow_work(made, at_ms).takes_debtors != is_paused
+
+
 @pytest.mark.parametrize(("unpaid_ms", "interval_ms"), [(0, 10), (400, 501 // 6)])
 def test_paused_debtors_cause_few_empty_blocks(unpaid_ms, interval_ms):
     made = pace(10)

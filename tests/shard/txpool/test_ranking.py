@@ -153,3 +153,14 @@ def test_a_replacement_stays_ranked_and_keeps_its_misses():
     miss(pool, call(pool, ALICE))
     replacement = pool.find(call(pool, ALICE, price=900)).candidate
     assert (replacement.is_ranked, replacement.misses) == (True, REPEATED_MISSES)
+
+
+@pytest.mark.parametrize(("misses", "place"), [(1, 0), (2, 1)])
+def test_the_debt_of_a_first_miss_doesnt_put_a_call_behind_others(misses, place):
+    pool, debts = Pool(RULES), Debts()
+    indebted, other = call(pool, ALICE), call(pool, BOB, OTHER)
+    miss(pool, indebted, misses=misses, stage=Stage.RANKED)
+    miss(pool, other, stage=Stage.RANKED)
+    (costs := Costs(debts)).note(pool.find(indebted).transaction, 10)
+    debts.add(costs)
+    assert line(pool, debts).index(indebted) == place

@@ -23,6 +23,7 @@ from quarkparsec.shard.candidate import (
     MISSES_MAX,
     REPEATED_MISSES,
     Candidate,
+    Kind,
     kind_of,
 )
 from quarkparsec.shard.lanes.block_time import BlockTime
@@ -190,7 +191,7 @@ class Source:
         callers = Counter([function_of(call.transaction) for call in unsettled])
         for call in unsettled:
             # A ranked call never returns to the sums. If many light ones fail alike, the shards may only be learning.
-            is_heavy = call.transaction.gas_limit >= HEAVY_GAS_MIN
+            is_heavy = kind_of(call.transaction) is Kind.HEAVY
             if is_heavy or call.is_debtor or callers[function_of(call.transaction)] == 1:
                 self._count_misses(call, misses[call.transaction.hash])
         self._work.ticket_causes.update(

@@ -122,8 +122,6 @@ class EscalatedRun:
         self.steps: Final = Counter[Task]()
         """By transaction that has run, its fetches plus one. The escalation's time is charged in this ratio."""
         self._fetches = 0
-        self._is_first = True
-        """Whether the escalation's first transaction is running."""
         self._is_over = False
         self._scouting = Scouting()
         self._used: Sequence[bytes] | None = None
@@ -146,7 +144,7 @@ class EscalatedRun:
             if sender not in held_back and self._decider.obstacle_to(task) is None:
                 fetches = self._fetches
                 self._run_one(task, ticket)
-                self._is_first, self.steps[task] = False, self._fetches - fetches + 1
+                self.steps[task] = self._fetches - fetches + 1
             if self._is_over:
                 return
             if not task.is_executed:
@@ -239,7 +237,8 @@ class EscalatedRun:
             return FETCHES
         # One fetch brings what was known. Without a second one, the escalation would find out nothing.
         owed = 1 + (FETCHES if self.took_ms < TURN_MS_MAX else 1)
-        return owed - self._fetches if self._is_first else 0
+        is_first = not self.steps
+        return owed - self._fetches if is_first else 0
 
     def _should_scout(self, *, is_last_fetch: bool) -> bool:
         """Return whether the present run continues with placeholders, instead of waiting for the key that it

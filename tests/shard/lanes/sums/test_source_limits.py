@@ -100,6 +100,27 @@ def test_of_several_callers_that_fail_alike_only_debtors_are_ranked(callers, is_
 
 
 @pytest.mark.parametrize(
+    ("gas", "took_ms", "runs_max"),
+    [(HEAVY_GAS_MIN, 2, 2), (HEAVY_GAS_MIN, 1.99, 3), (HEAVY_GAS_MIN - 1, 2, 3)],
+)
+def test_a_slow_heavy_call_leaves_its_leg_a_run_earlier(gas, took_ms, runs_max):
+    call, unsettled = call_of(1, gas=gas), []
+    for _ in range(runs_max):
+        call.note_run(MagicMock(added={}), took_ms, is_sure=False)
+        unsettled.append(call.is_unsettled)
+    assert unsettled == [False] * (runs_max - 1) + [True]
+
+
+def test_a_payment_goes_ahead_while_its_senders_next_call_waits_for_a_leg():
+    source = source_with([call := call_of(1)])
+    queue = source._work.deferred[sender := call.transaction.sender]
+    payment = Candidate(call_of(1, gas=21_000).transaction, 0, False)
+    queue[:] = payment, *queue, payment
+    source.settle([(call, (Fate.LATER, 0))])
+    assert source._work.deferred == {sender: [payment]}
+
+
+@pytest.mark.parametrize(
     ("gas_left", "leg_gas", "room"),
     [(10**6, 0, 960_000), (10**6, 959_999, 959_999), (10**6, 960_001, 960_000)],
 )
