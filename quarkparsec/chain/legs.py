@@ -321,8 +321,8 @@ def _encode_credit(credit: Credit | RowCredit) -> bytes:
     """Encode either kind of credit. A row credit is rlp([recipient, slot, amount])."""
     if isinstance(credit, Credit):
         return credit.encode()
-    fields = credit.recipient, credit.slot, credit.word
-    return rlp.encode_sequence([rlp.encode_bytes(field) for field in fields])
+    word = rlp.encode_bytes(credit.word)
+    return rlp.wrap_list(b"".join((b"\x94", credit.recipient, b"\xa0", credit.slot, word)))
 
 
 def _decode_credit(item: rlp.Item) -> Credit | RowCredit:

@@ -76,7 +76,7 @@ class Page(Struct, frozen=True, array_like=True):
     count: Annotated[int, Meta(ge=1, le=PAGE_SLOTS_MAX)]
 
 
-class RowCredit(Struct, frozen=True, order=True, array_like=True):
+class RowCredit(Struct, frozen=True, order=True, array_like=True, gc=False):
     """What is added to a row in another shard."""
 
     recipient: RecipientField

@@ -16,7 +16,7 @@ from quarkparsec.state.journal import Journal
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, LockType, Recipient, ShardKey, Slot, Wei, home_key
-from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of
+from quarkparsec.wire.borrowing import EntryCopy, Need, RowCredit, code_key_of
 from tests.state.shards import Shards
 from tests.state.words import (
     CODES,
@@ -499,3 +499,13 @@ def test_a_home_knows_where_a_contract_lives(shards: Shards) -> None:
     known = at_its_home.contract(MOVED), here.contract(CONTRACT)
     assert [each and each.shard_key for each in known] == [FAR_KEY, home_key(CONTRACT)]
     assert here.contract(MOVED) is here.contract(ALICE) is None
+
+
+@pytest.mark.parametrize("holder", [ALICE, CONTRACT, at_home(9)], ids=["user", "contract", "new"])
+def test_row_credits_add_up_modulo_the_word(working: WorkingState, holder) -> None:
+    before = working.shard.word(working.shard.row(holder), slot(1))
+    for amount in (7, 2**256 - 2, 1):
+        working.credit_row(RowCredit.of(holder + slot(1), amount))
+    (change,) = working.changes().values()
+    assert (change.storage, change.loaded) == ({slot(1): before + 6}, {slot(1): before})
+    assert change.account is not None

@@ -76,10 +76,8 @@ class SpreadingRun:
             return amounts, step._replace(stage=Stage.REFUSED)
         contract, outbox = step.contract, outbox_of(step.contract, step.shard_key)
         row = self._working.shard.row(contract)
-        changes = {
-            slot: word - row.loaded[slot]
-            for slot, word in row.storage.items() - row.loaded.items()
-        }
+        loaded = row.loaded
+        changes = {slot: word - loaded[slot] for slot, word in row.changed_words().items()}
         if not step.quota:
             amounts.update(
                 {outbox + slot: changes[slot] for slot in changes if slot <= step.cursor}
@@ -87,12 +85,13 @@ class SpreadingRun:
             return amounts, step._replace(stage=Stage.COPYING) if amounts else step
         unsent = self._committed.words_after(outbox, b"", step.quota)
         # New slots don't count towards the quota. Otherwise a contract that grows fast enough would never be copied.
-        new_count = sum([slot > step.cursor and not row.loaded[slot] for slot in changes])
+        new_count = sum([slot > step.cursor and not loaded[slot] for slot in changes])
         words, cursor = self._next_words(step.quota - len(unsent) + new_count)
-        mirrored = {slot: change for slot, change in changes.items() if slot <= cursor}
+        sent = {slot: change for slot, change in changes.items() if slot <= cursor}
+        for slot, word in (*unsent.items(), *words.items()):
+            sent[slot] = sent.get(slot, 0) + word
+        amounts.update({part_of(contract, slot) + slot: amount for slot, amount in sent.items()})
         amounts.update({outbox + slot: -word for slot, word in unsent.items()})
-        for slot, amount in (*unsent.items(), *words.items(), *mirrored.items()):
-            amounts[part_of(contract, slot) + slot] += amount
         stage = Stage.COPIED if cursor == LAST_SLOT and len(unsent) < step.quota else Stage.COPYING
         return amounts, step._replace(stage=stage, cursor=cursor, copied=step.copied + len(words))
 
