@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from itertools import product
 from typing import Any, Final
 
@@ -91,6 +91,11 @@ def _repeatable(name: str, kind: Any, text: str, *default: object) -> Decorator:
 @click.option("--anvil", is_flag=True, help="Also run anvil and one shard in true time.")
 @commit_option
 @click.option("--baseline", help="Also run the node of this commit, in turn with the other.")
+@click.option(
+    "--repeat-base",
+    is_flag=True,
+    help="Run one shard again after a load's clusters, and compare with its faster run.",
+)
 @click.option("--no-check", is_flag=True, help="Don't compare slowed time with true time.")
 def growth(results: Results, anvil: bool, no_check: bool, **options: Any) -> None:
     """Keep real clusters busy, and compare what they commit with one shard that nothing holds back.
@@ -110,8 +115,10 @@ def growth(results: Results, anvil: bool, no_check: bool, **options: Any) -> Non
     true_rows: list[tuple[Run, Run]] = []
     for name, style in product(options["load_values"], map(Style, options["style_values"])):
         usual = Setting(name, style, factor=options["slowdown"], seconds=options["seconds"])
+        own: list[tables.Row] = []
         for shape, commit in product(shapes, commits):
-            rows += runs.compare(_settings(usual._replace(commit=commit), shape, options))
+            own += runs.compare(_settings(usual._replace(commit=commit), shape, options))
+        rows += runs.with_faster_bases(own) if options["repeat_base"] else own
         if anvil:
             true_rows += runs.beside_anvil(_base(usual._replace(commit=commits[0]), options))
     tables.show_growth(results, rows)
@@ -187,6 +194,19 @@ class _Runs:
             )
         return [tables.Row(run, base) for setting in new if (run := self._run(setting))]
 
+    def with_faster_bases(self, rows: list[tables.Row]) -> list[tables.Row]:
+        """Run the bases of `rows` again, and return the rows with the faster run of each base.
+
+        A base that meets a slow spell of the machine would raise all multiples of its load.
+        """
+        for base in [row.base for row in rows if row.run is row.base]:
+            again = self._carry_out(base.setting, measure)
+            if again and again.counted.per_s > base.counted.per_s:
+                rows = [
+                    tables.Row(*[again if run is base else run for run in row]) for row in rows
+                ]
+        return rows
+
     def beside_anvil(self, base: Setting) -> list[tuple[Run, Run]]:
         """Return one shard and anvil in true time, unless either has failed."""
         ours, theirs = (
@@ -214,13 +234,18 @@ class _Runs:
 
     def _run(self, setting: Setting, *, may_share_cores: bool = False) -> Run | None:
         if setting not in self._done:
-            self._done[setting] = None
-            try:
-                run = self._done[setting] = (run_once if may_share_cores else measure)(setting)
-            except (Rejected, Unavailable) as error:
-                self._results.flaws.append(f"{tables.describe(setting)}: {error}")
-                console.print(f"{tables.describe(setting)}: failed", style="dim")
-            else:
-                self._saved.append(run)
-                console.print(tables.progress_line(run), style="dim", markup=False, soft_wrap=True)
+            self._done[setting] = self._carry_out(
+                setting, run_once if may_share_cores else measure
+            )
         return self._done[setting]
+
+    def _carry_out(self, setting: Setting, run_with: Callable[[Setting], Run]) -> Run | None:
+        try:
+            run = run_with(setting)
+        except (Rejected, Unavailable) as error:
+            self._results.flaws.append(f"{tables.describe(setting)}: {error}")
+            console.print(f"{tables.describe(setting)}: failed", style="dim")
+            return None
+        self._saved.append(run)
+        console.print(tables.progress_line(run), style="dim", markup=False, soft_wrap=True)
+        return run

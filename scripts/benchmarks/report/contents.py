@@ -45,7 +45,12 @@ SOURCES: Final = {
         {"growth": _RUNS, "anvil": _BESIDE_ANVIL, "check": PagePart(("the check",))},
         takes_commit=True,
     ),
-    **_growth("dapps", "swaps-spread v4-spread offers-spread pool", "--slaves 4 --slaves 16"),
+    **_growth(
+        "dapps",
+        "swaps-spread v4-spread offers-spread pool",
+        "--slaves 4 --slaves 16 --repeat-base",
+    ),
+    **_growth("largest", "coin-spread", "--slaves 64 --gateways 16 --repeat-base"),
     # The next two are about today's defaults, so they never measure an earlier commit.
     "cores": Source(
         "--load ether --load coin-spread --load swaps-spread --cores 2 --cores 3 --cores 4 --cores 6 --no-check",
@@ -59,7 +64,7 @@ SOURCES: Final = {
     "default-chain": Source(
         "--load coin --slaves 1 --default-chain --no-check", {"default-chain": _RUNS}, "growth"
     ),
-    **_growth("unspread", "coin factory", "--slaves 4"),
+    **_growth("unspread", "coin factory", "--slaves 4 --repeat-base"),
     **_growth(
         "single",
         "coin-spread",

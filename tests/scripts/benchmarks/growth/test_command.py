@@ -94,6 +94,20 @@ def test_a_baseline_has_a_base_of_its_own(bench, monkeypatch):
     ]
 
 
+@pytest.mark.parametrize("rates", [(500, 2_000), (2_000, 500)])
+def test_a_repeated_base_counts_with_its_faster_run(bench, rates):
+    left = iter(rates)
+    _, _, (rows,), settings = bench(
+        "--repeat-base --no-check",
+        change=lambda setting: {"per_s": next(left)} if setting.shape == ONE_SHARD else {},
+    )
+    assert [setting.shape.slaves for setting in settings] == [1, 4, 1]
+    assert [(row["committed/s"], row["× one shard"]) for row in rows] == [
+        ("2,000", "1.00"),
+        ("4,000", "2.00"),
+    ]
+
+
 @pytest.mark.parametrize("field", ["machine_busy", "client_busy"])
 @pytest.mark.parametrize(("busy", "status"), [(0.85, 0), (0.86, 1)])
 def test_a_run_on_cores_that_were_too_busy_has_no_figure(bench, field, busy, status):
