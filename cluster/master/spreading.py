@@ -9,7 +9,7 @@ from typing import Final
 from cluster.limits import REQUESTED_BLOCK_MS, SLOW_BLOCK_MS
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.live_spreading import Spreading, Stage
+from quarkparsec.chain.live_spreading import Spreading, Stage, milestone
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.replication.placement.spreading import SpreadingPolicy
@@ -17,9 +17,6 @@ from quarkparsec.root.machine import RootMachine
 from quarkparsec.types import Address
 from quarkparsec.wire.autopilot import SpreadingView
 from quarkparsec.wire.operations import ExemptContract, SpreadContract
-
-LOGGED_PERCENT: Final = 10
-"""The log gets a line whenever a stage has advanced by so much."""
 
 _NO_BLOCK: Final = "no block has begun that"
 
@@ -152,5 +149,5 @@ class MasterSpreading:
             )
 
 
-def _milestone(progress: Spreading) -> tuple[bytes, Stage, int]:
-    return progress.contract, progress.stage, progress.percent // LOGGED_PERCENT
+def _milestone(progress: Spreading) -> tuple[bytes, Stage, tuple[int, int]]:
+    return progress.contract, progress.stage, milestone(progress.percent, progress.copied)

@@ -127,6 +127,14 @@ class Spreading(NamedTuple):
         raise InvalidInput("the record of a contract's spreading is malformed")
 
 
+def milestone(percent: int, copied: int) -> tuple[int, int]:
+    """Return a value that changes whenever a stage's progress is worth a line for the operator.
+
+    The `percent` stands still while the cursor passes an array, so the `copied` slots count, too.
+    """
+    return percent // 10, copied // 10_000
+
+
 def step_for(step: Spreading | None, shard_id: ShardId, shard_count: int) -> Spreading | None:
     """Return `step`, the epoch's step in migrating a contract's storage, if shard `shard_id` must record it.
 

@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.chain.block import ShardSummary
 from quarkparsec.chain.legs import NO_LEGS, Legs
-from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading, Stage
+from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading, Stage, milestone
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.blocks import divide
@@ -51,3 +51,10 @@ def test_a_split_gives_the_record_to_the_half_with_the_contract():
 
 def test_the_progress_has_words():
     assert HALFWAY.text == "is being copied to all shards: 50 % done, 1,200 slots so far"
+
+
+@pytest.mark.parametrize(
+    ("percent", "copied", "is_news"), [(9, 9_999, False), (10, 32, True), (0, 10_000, True)]
+)
+def test_progress_is_reported_by_its_percent_or_by_its_slots(percent, copied, is_news):
+    assert (milestone(percent, copied) != milestone(0, 32)) == is_news

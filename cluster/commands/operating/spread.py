@@ -13,15 +13,13 @@ from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, data_dir_option
 from cluster.commands.operating.reshard import POLL_S, read_status_with_retries
 from cluster.local.directory.admin_port import admin_client, ask_admin, ask_status
+from quarkparsec.chain.live_spreading import milestone
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.jsonrpc.answers.cluster import CurrentSpreading, Spreadings
 from quarkparsec.types import Recipient
 from quarkparsec.wire.autopilot import NO_SPREADING
-
-SHOWN_PERCENT: Final = 10
-"""The command prints a line whenever a stage has advanced by this many percent."""
 
 NAMED_MAX: Final = 2
 """The most contracts that one line of `status` names."""
@@ -89,11 +87,11 @@ async def _spread(contract: str, data_dir: Path) -> None:
         current = Spreadings.read(await admin.call("admin_spreadContract", contract)).current
         shown = None
         while current and current.contract == contract:
-            milestone = current.stage, current.percent // SHOWN_PERCENT, current.waits_for
-            if milestone != shown:
+            news = current.stage, milestone(current.percent, current.slots), current.waits_for
+            if news != shown:
                 click.echo(_progress_line(current))
             await asyncio.sleep(POLL_S)
-            current, shown = _spreadings(await read_status_with_retries(admin)).current, milestone
+            current, shown = _spreadings(await read_status_with_retries(admin)).current, news
     click.echo(f"{contract} is spread over all shards.")
 
 
