@@ -132,10 +132,12 @@ class LocalCluster(Node):
 
     def wait_until_idle(self) -> None:
         """Wait until the processes are idle. Slaves load the EVM after their start, which must not count as load."""
+        # An idle master still exchanges heartbeats with every process.
+        idle_s = IDLE_WINDOW_S * max(1 / 20, len(self.processes) / 250)
         for _ in range(IDLE_POLLS_MAX):
             spent_s = cpu_meter(self.processes)
             time.sleep(IDLE_WINDOW_S)
-            if max(spent_s().values()) < IDLE_WINDOW_S / 20:
+            if max(spent_s().values()) < idle_s:
                 return
         raise Unavailable("the cluster stays busy without any load")
 
