@@ -1,7 +1,5 @@
 """`python -m cluster master|slave|gateway [--name …] --config cluster.json`: one process of a cluster."""
 
-from __future__ import annotations
-
 import gc
 
 if __name__ == "__main__":

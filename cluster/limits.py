@@ -4,8 +4,6 @@ These are the ones that clients meet or that several modules share. An inner lim
 module. Those on which decisions depend are in quarkparsec/limits.py.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 # --- between processes

@@ -25,10 +25,8 @@ Code that parses bytes raises InvalidInput and nothing else, whatever the bytes.
 InvariantBroken stops, because it can't trust its state. If only its draft of a block is affected, it drops that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from msgspec import MsgspecError
 
@@ -37,8 +35,6 @@ MALFORMED: Final = (MsgspecError, UnicodeDecodeError, RecursionError)
 
 ReportFinding = Callable[[str], None]
 """A callback that receives the description of each problem that a check finds."""
-
-_Answer = TypeVar("_Answer")
 
 
 class QuarkparsecError(Exception):
@@ -124,9 +120,9 @@ def invariant(condition: object, words: str, **values: object) -> None:
         raise InvariantBroken(f"{words} ({detail})" if detail else words)
 
 
-def answer_of(
-    source: str, answer: object, kind: type[_Answer], error: type[QuarkparsecError] = InvalidInput
-) -> _Answer:
+def answer_of[Answer](
+    source: str, answer: object, kind: type[Answer], error: type[QuarkparsecError] = InvalidInput
+) -> Answer:
     """Return `answer`, which the process `source` has sent. Raise `error` unless it is an instance of `kind`."""
     if not isinstance(answer, kind):
         raise error(f"{source} answered with {type(answer).__name__} instead of {kind.__name__}")

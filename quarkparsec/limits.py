@@ -6,8 +6,6 @@ The limits of JSON-RPC are in jsonrpc/limits.py, those of the processes in clust
 operator sets in operator_limits.py.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 # --- the epoch

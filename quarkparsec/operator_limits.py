@@ -5,8 +5,6 @@ member of `limits` in cluster.json, and a row in docs/reference/limits.md. Every
 when it starts. They decide nothing about blocks, so clusters of one chain may have different ones.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Mapping
 from math import ceil

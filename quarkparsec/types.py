@@ -6,8 +6,6 @@ its id: `shard id = shard key mod shard count`. So doubling the number splits ea
 (QuarkChain's rule).
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import NamedTuple, NewType
 

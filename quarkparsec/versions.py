@@ -22,8 +22,6 @@ What a change means for these numbers:
 After the last two, a cluster can't be upgraded while it runs. tests/wire/test_envelope_shapes.py checks the messages.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.errors import Incompatible

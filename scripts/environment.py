@@ -2,8 +2,8 @@
 
 setup.cfg says which packages are needed, and scripts/constraints.txt in which versions. In a virtual environment,
 `ensure` installs them. Outside of one, it creates `.venv` beside setup.cfg and runs the same script again there,
-with an optimised Python if the PATH has one. A program that needs other versions of the same packages gets a second
-environment inside the first (`ensure_beside`).
+with an optimised Python if the PATH has one. Programs that need an older Python get a second environment inside
+the first (`ensure_beside`).
 
 An environment is changed only under a lock, and has a mark for as long as it is incomplete. So whoever gets the lock
 and finds the mark knows that an earlier run was killed, and starts again.
@@ -25,7 +25,6 @@ import shlex
 import shutil
 import subprocess
 import sys
-import venv
 from collections.abc import Iterator
 from importlib.util import find_spec
 from pathlib import Path
@@ -35,8 +34,9 @@ from typing import NoReturn
 ROOT = Path(__file__).resolve().parent.parent
 VENV = ROOT / ".venv"
 CONSTRAINTS = ROOT / "scripts" / "constraints.txt"
-PYTHONS = ("3.13", "3.14", "3.12", "3.11")
-"""The versions for which the packages have wheels, best first."""
+PYTHON = "3.14"
+"""The newest version for which all packages have wheels. `.python-version` and setup.cfg name it, too."""
+NEEDED = f"QuarkParsec needs Python {PYTHON}"
 RUNNING = f"{sys.version_info[0]}.{sys.version_info[1]}"
 BUILD = ROOT / "cluster" / "local" / "sizing" / "python_build.py"
 PROBE = """
@@ -66,7 +66,10 @@ def ensure(extras: tuple[str, ...] = ()) -> None:
     with _explained():
         requirements = pinned(requirements_of(extras), versions_in(CONSTRAINTS))
         if sys.prefix == sys.base_prefix:
-            _ensure_environment(VENV, requirements, CONSTRAINTS)
+            if not _is_usable(VENV, PYTHON):
+                _check_is_no_link(VENV)
+                _choose_python()
+            _ensure_environment(VENV, requirements, CONSTRAINTS, PYTHON, Path(sys.executable))
             _run_again(VENV / "bin" / "python")
         _complete_running(Path(sys.prefix), requirements)
     if str(ROOT) not in sys.path:
@@ -90,25 +93,33 @@ def _explain_missing_package(
         sys.__excepthook__(kind, error, trace)
 
 
-def ensure_beside(name: str) -> None:
-    """Create a second environment inside this one, with only the packages that scripts/<name>.txt pins."""
+def ensure_beside(name: str, versions: tuple[str, ...]) -> None:
+    """Create a second environment inside this one, with only the packages that scripts/<name>.txt pins.
+
+    Its Python is the first of `versions` on the PATH. If the PATH has none, nothing is created.
+    """
     pins = ROOT / "scripts" / f"{name}.txt"
+    folder, requirements = Path(sys.prefix) / name, _without_comments(pins.read_text())
     with _explained():
-        _ensure_environment(Path(sys.prefix) / name, _without_comments(pins.read_text()), pins)
+        for version in versions:
+            for python, _ in _pythons_on_path(version):
+                _ensure_environment(folder, requirements, pins, version, python)
+                return
 
 
-def _ensure_environment(folder: Path, requirements: list[str], constraints: Path) -> None:
-    """Make `folder` a working environment with these packages. If that fails, nothing incomplete is left."""
-    if _is_installed(folder, requirements, constraints) and _works(folder):
+def _ensure_environment(
+    folder: Path, requirements: list[str], constraints: Path, version: str, python: Path
+) -> None:
+    """Make `folder` a working environment of `version` with these packages. A new one is made by `python`.
+
+    If that fails, nothing incomplete is left.
+    """
+    if _is_installed(folder, requirements, constraints) and _is_usable(folder, version):
         return
-    if not _works(folder):
-        _check_is_no_link(folder)
-    if folder == VENV and ((folder / INCOMPLETE).exists() or not _works(folder)):
-        _choose_python()
     with _locked(folder) as lock:
         try:
-            if (folder / INCOMPLETE).exists() or not _works(folder):
-                _create(folder, lock)
+            if not _is_usable(folder, version):
+                _create(folder, lock, version, python)
             if not _is_installed(folder, requirements, constraints):
                 _install(folder, lock, requirements, constraints)
         finally:
@@ -120,8 +131,8 @@ def _complete_running(folder: Path, requirements: list[str]) -> None:
     """Install into the environment in which this runs. It may be the user's own, so it is never removed."""
     if (folder / KEEP).exists() or _is_installed(folder, requirements, CONSTRAINTS):
         return
-    if RUNNING not in PYTHONS:
-        _fail(f"{_versions()}, but {folder} has {RUNNING}; leave it with `deactivate`")
+    if RUNNING != PYTHON:
+        _fail(f"{NEEDED}, but {folder} has {RUNNING}; leave it with `deactivate`")
     if not find_spec("pip"):
         _fail(f"{folder} has no pip; add it with `{sys.executable} -m ensurepip`")
     with _locked(folder) as lock:
@@ -159,14 +170,16 @@ def _record(folder: Path, requirements: list[str], constraints: Path) -> None:
     (folder / name).write_text("\n".join(requirements))
 
 
-def _works(folder: Path) -> bool:
-    """Return whether the interpreter in `folder` starts, is supported, and finds pip.
+def _is_usable(folder: Path, version: str) -> bool:
+    """Return whether `folder` is a complete environment whose interpreter starts, has `version`, and finds pip.
 
     An upgraded Python finds none.
     """
+    if (folder / INCOMPLETE).exists():
+        return False
     probe = (
         "import importlib.util, sys;"
-        f"sys.exit('%d.%d' % sys.version_info[:2] not in {PYTHONS}"
+        f"sys.exit('%d.%d' % sys.version_info[:2] != '{version}'"
         " or sys.prefix == sys.base_prefix or not importlib.util.find_spec('pip'))"
     )
     try:
@@ -178,11 +191,11 @@ def _works(folder: Path) -> bool:
 
 def _choose_python() -> None:
     """Run the script with an interpreter from the PATH, if that is supported or optimised and this one isn't."""
-    is_supported = RUNNING in PYTHONS
+    is_supported = RUNNING == PYTHON
     if is_supported and runpy.run_path(str(BUILD))["is_optimised"]():
         return
     plain = []
-    for python, is_optimised in _pythons_on_path():
+    for python, is_optimised in _pythons_on_path(PYTHON):
         if is_optimised:
             _report(f"Note: using {python}, which is an optimised build\n")
             _run_again(python)
@@ -192,31 +205,27 @@ def _choose_python() -> None:
     if plain:
         _run_again(plain[0])
     _fail(
-        f"{_versions()}, but this is {RUNNING}; install one with its module venv, "
-        f"for example with `uv python install {PYTHONS[0]}`"
+        f"{NEEDED}, but this is {RUNNING}; install that version with its module venv, "
+        f"for example with `uv python install {PYTHON}`"
     )
 
 
-def _pythons_on_path() -> Iterator[tuple[Path, bool]]:
-    """Yield the working interpreters, and whether each is optimised.
-
-    The version that the user has called is first.
-    """
-    folders = dict.fromkeys(filter(os.path.isabs, os.get_exec_path()))
-    for version in sorted(PYTHONS, key=lambda python: python != RUNNING):
-        for python in (Path(folder, f"python{version}") for folder in folders):
-            # A version manager has such a command even for a version that isn't selected.
-            try:
-                said = subprocess.check_output(
-                    [python, "-I", "-c", PROBE, BUILD],
-                    stdin=subprocess.DEVNULL,
-                    stderr=subprocess.DEVNULL,
-                    timeout=PROBE_TIMEOUT_S,
-                ).split()
-            except (OSError, subprocess.SubprocessError):
-                continue
-            if said[:1] == [version.encode()]:
-                yield python, said[1:] == [b"True"]
+def _pythons_on_path(version: str) -> Iterator[tuple[Path, bool]]:
+    """Yield the working interpreters of `version`, and whether each is optimised."""
+    for folder in dict.fromkeys(filter(os.path.isabs, os.get_exec_path())):
+        python = Path(folder, f"python{version}")
+        # A version manager has such a command even for a version that isn't selected.
+        try:
+            said = subprocess.check_output(
+                [python, "-I", "-c", PROBE, BUILD],
+                stdin=subprocess.DEVNULL,
+                stderr=subprocess.DEVNULL,
+                timeout=PROBE_TIMEOUT_S,
+            ).split()
+        except (OSError, subprocess.SubprocessError):
+            continue
+        if said[:1] == [version.encode()]:
+            yield python, said[1:] == [b"True"]
 
 
 def _check_is_no_link(folder: Path) -> None:
@@ -225,21 +234,22 @@ def _check_is_no_link(folder: Path) -> None:
         _fail(f"{folder} is a link to a broken environment; remove it with `rm {_quoted(folder)}`")
 
 
-def _create(folder: Path, lock: int) -> None:
+def _create(folder: Path, lock: int, version: str, python: Path) -> None:
     _check_is_no_link(folder)
     _report(f"Creating a virtual environment in {folder.name}/\n")
     _empty(folder)
-    venv.create(folder, symlinks=True)
-    command = [str(folder / "bin" / "python"), "-I", "-m", "ensurepip", "--default-pip"]
-    done = subprocess.run(command, stdin=lock, capture_output=True, text=True)
-    if done.returncode:
-        output = done.stdout + done.stderr
-        if "No space left" in output:
-            _fail(_no_space())
-        _fail(
-            f"Python {RUNNING} can't put pip into a virtual environment; "
-            f"on Debian or Ubuntu, run `sudo apt install python{RUNNING}-venv`"
-        )
+    for command in (
+        [str(python), "-I", "-m", "venv", "--without-pip", str(folder)],
+        [str(folder / "bin" / "python"), "-I", "-m", "ensurepip", "--default-pip"],
+    ):
+        done = subprocess.run(command, stdin=lock, capture_output=True, text=True)
+        if done.returncode:
+            if "No space left" in done.stdout + done.stderr:
+                _fail(_no_space())
+            _fail(
+                f"Python {version} can't put pip into a virtual environment; "
+                f"on Debian or Ubuntu, run `sudo apt install python{version}-venv`"
+            )
 
 
 def _empty(folder: Path) -> None:
@@ -333,7 +343,7 @@ def _why_not_installed(output: str) -> str:
             "the package index can't be reached; connect this machine, or name a mirror with "
             f"`PIP_INDEX_URL=https://… {shlex.join(['python3', *sys.argv])}`"
         )
-    build = f"`cd {_quoted(ROOT)} && python3 -m venv .venv && .venv/bin/pip install .`"
+    build = f"`cd {_quoted(ROOT)} && python{PYTHON} -m venv .venv && .venv/bin/pip install .`"
     lacking = re.search(
         r"(?:No matching distribution found for|Cannot install) ([\w.=-]+)", output
     )
@@ -350,10 +360,6 @@ def _no_space() -> str:
     return f"a disk is full; free 1 GB on those that `df -h {_quoted(ROOT)} /tmp` shows"
 
 
-def _versions() -> str:
-    return f"QuarkParsec needs Python {min(PYTHONS)} to {max(PYTHONS)}"
-
-
 @contextlib.contextmanager
 def _explained() -> Iterator[None]:
     """Exit without a traceback after Ctrl-C, or if the environment's folder can't be written."""
@@ -365,7 +371,7 @@ def _explained() -> Iterator[None]:
     except OSError as error:
         _fail(
             f"the environment can't be made ({error}); make one elsewhere with "
-            "`python3 -m venv ~/quarkparsec-venv && . ~/quarkparsec-venv/bin/activate`"
+            f"`python{PYTHON} -m venv ~/quarkparsec-venv && . ~/quarkparsec-venv/bin/activate`"
         )
 
 

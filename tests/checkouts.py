@@ -4,8 +4,6 @@ Without a checkout, its tests are skipped, and pytest's summary explains how to 
 an error.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The `quarkparsec` command of this checkout, for tests that run what the manual prints."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

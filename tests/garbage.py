@@ -1,7 +1,5 @@
 """Counts what only Python's search for reference cycles would free. The node's processes seldom run that search."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable
 

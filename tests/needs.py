@@ -43,10 +43,10 @@ EXECUTION_APIS = Need(
 HISTORY = Need(
     "history", "needs earlier releases: install git, and run in a clone with the whole history"
 )
-PYTHONS = Need(
-    "pythons",
-    "needs the oldest and the newest supported Python: set QUARKPARSEC_PYTHONS=path:path, "
-    "or install micromamba for .ci/run",
+ORACLES = Need(
+    "oracles",
+    "needs revm and Ethereum's specification, which scripts/test installs outside the quick tier: "
+    "put python3.12 or python3.11 on the PATH, or install micromamba for .ci/run",
 )
 ROOT_USER = Need(
     "root", "needs mounts and network namespaces: run as root, and give a container --privileged"
@@ -55,7 +55,7 @@ SEAWEEDFS = Need(
     "seaweedfs",
     "needs an S3 server: put weed of SeaweedFS on the PATH, or install micromamba for .ci/run",
 )
-NEEDS = (ETHEREUM_TESTS, EXECUTION_APIS, HISTORY, PYTHONS, ROOT_USER, SEAWEEDFS)
+NEEDS = (ETHEREUM_TESTS, EXECUTION_APIS, HISTORY, ORACLES, ROOT_USER, SEAWEEDFS)
 
 
 def skip_without_etcd():

@@ -3,19 +3,17 @@
 Tests don't judge speed and don't sleep for a fixed time. They only fail if the condition never becomes true.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 PATIENCE_S: Final = 240.0
 """The longest wait. pytest's own timeout is longer."""
 
-Found = TypeVar("Found")
 
-
-def wait_for(look: Callable[[], Found | None], complaint: str, poll_s: float = 0.05) -> Found:
+def wait_for[Found](
+    look: Callable[[], Found | None], complaint: str, poll_s: float = 0.05
+) -> Found:
     """The first result that isn't None, False or empty."""
     deadline = time.monotonic() + PATIENCE_S
     while not (found := look()):

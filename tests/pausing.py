@@ -4,8 +4,6 @@ SIGSTOP only asks. Until one thread has been given a core and has taken the sign
 that seems paused may still collect a killed child, or start a new one.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A plant with a mistake of its own raises an exception, too, and proves nothing a
 exception fails the test.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from typing import NamedTuple

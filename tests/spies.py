@@ -1,7 +1,5 @@
 """Counts the calls of a function."""
 
-from __future__ import annotations
-
 import pytest
 
 

@@ -1,7 +1,5 @@
 """The type of an error shows its cause."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import (

@@ -18,7 +18,7 @@ pytestmark = pytest.mark.slow
 
 TOOLS = "bash env dirname mktemp rm sort awk sed tail realpath mkdir ln sh od tr wc"
 INSTALLED = (
-    "etcd etcdctl npm chromium faketime nginx strace jq age ssh-keygen promtool zsh fish curl openssl ip nft "
+    "etcd etcdctl chromium faketime nginx strace jq age ssh-keygen promtool zsh fish curl openssl ip nft "
     "mkfs.ext4"
 )
 SKIPPING = "from tests import needs\ndef test_it(): needs.{}.skip()\n"

@@ -1,7 +1,5 @@
 """The values that an operator writes, and the limits that follow from them."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

@@ -1,7 +1,5 @@
 """A planted bug counts as found only by the violation that it names."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.plants import Symptom, expect

@@ -1,7 +1,5 @@
 """Addresses, keys, and how keys map to shards."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Data says its format. Another format is refused, and never taken for damage."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from pathlib import Path
 

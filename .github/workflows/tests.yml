@@ -29,8 +29,8 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     container:
-      # Debian 12 with Python 3.11, git and Node.js 20. On Ubuntu itself, Chromium is only a snap.
-      image: node:20-bookworm
+      # Debian 12 with git and Node.js. Python 3.14 comes from micromamba. On Ubuntu itself, Chromium is only a snap.
+      image: node:26-bookworm
       # Tests mount disks and make networks. They also wait for orphaned processes, which only an init removes.
       options: --privileged --init --shm-size 1g
     steps:

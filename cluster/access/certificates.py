@@ -1,8 +1,6 @@
 """TLS contexts: the hot-reloaded certificate of the client ports, and the trust settings of the node's own
 clients."""
 
-from __future__ import annotations
-
 import hashlib
 import re
 import ssl
@@ -93,7 +91,7 @@ def _explain_key_error(chain: bytes, private: bytes) -> str:
         certified = x509.load_pem_x509_certificates(chain)[0].public_key()
         if certified != load_pem_private_key(private, None).public_key():
             return "that isn't the key of the first certificate"
-    except (ValueError, TypeError, UnsupportedAlgorithm):
+    except ValueError, TypeError, UnsupportedAlgorithm:
         return "one of them is damaged"
     return "OpenSSL refuses them, as it does with a key or a signature that is too weak"
 
@@ -123,8 +121,7 @@ def client_context(authorities: Path | str | None) -> ssl.SSLContext:
     OSError.
 
     Sources, remote signers, etcd and commands all use this rule: a server's chain must lead to a listed certificate,
-    which needn't be a root, nor have all extensions of RFC 5280. Python's defaults differ in both points: before 3.13
-    it requires a root, and since then the extensions.
+    which needn't be a root, nor have all extensions of RFC 5280. Python's default requires those extensions.
     """
     path = bounded.checked_path(authorities, bounded.PEM) if authorities else None
     context = ssl.create_default_context(cafile=path)

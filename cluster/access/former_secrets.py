@@ -1,8 +1,6 @@
 """Short hashes ("marks") of the secrets that a cluster has replaced. A backup identifies its cluster by such a
 mark."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Iterable
 from pathlib import Path

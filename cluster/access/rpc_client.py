@@ -7,8 +7,6 @@ The URL of a cluster's own gateway may have a fragment that says how to recognis
 (cluster/local/directory/own_urls.py).
 """
 
-from __future__ import annotations
-
 import itertools
 import re
 import ssl

@@ -6,8 +6,6 @@ public key. Each key has one algorithm, whatever a token's header says.
 Importing PyJWT takes 50 ms, so only clusters with users import this module.
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 import time
@@ -59,7 +57,8 @@ class Issuer(NamedTuple):
             # PyJWT takes this curve only under its standard name (RFC 8812).
             reader.unregister_algorithm(self.algorithm)
             reader.register_algorithm(self.algorithm, reader.get_algorithm_by_name("ES256K"))
-        payload: bytes = reader.decode(token, self.key, [self.algorithm])
+        key = jwt.Key.load(self.key, self.algorithm, jws=reader)
+        payload: bytes = reader.decode(token, key, [self.algorithm])
         return payload
 
 
@@ -100,7 +99,7 @@ def make_token(
         "exp": now_s + lasts_s,
         "jti": secrets.token_urlsafe(9),
     }
-    return jwt.encode(claims, load_own_key(folder / settings.key), _OWN_ALGORITHM)
+    return jwt.encode(claims, jwt.Key.load(load_own_key(folder / settings.key), _OWN_ALGORITHM))
 
 
 def verify(token: str, issuers: Sequence[Issuer]) -> Grant:
@@ -119,7 +118,7 @@ def verify(token: str, issuers: Sequence[Issuer]) -> Grant:
             continue
         except jwt.InvalidSignatureError:
             reason = "the token's signature is wrong"
-        except (jwt.PyJWTError, RecursionError, TypeError):  # the last two in older versions
+        except jwt.PyJWTError:
             raise InvalidInput(_MALFORMED_TOKEN) from None
         else:
             return _grant(token, payload)

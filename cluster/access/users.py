@@ -3,8 +3,6 @@
 A signature is verified once, and then cached. Expiry and withdrawal are checked for every request.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from functools import partial

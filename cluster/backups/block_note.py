@@ -1,7 +1,5 @@
 """The data directory's note of the blocks with which a timeline of its continuous backup may end."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path

@@ -3,8 +3,6 @@
 An error names only the kind of the failure, or the server's code: its text may repeat a credential.
 """
 
-from __future__ import annotations
-
 import hashlib
 import os
 import re
@@ -195,7 +193,7 @@ class Bucket:
             if isinstance(translated, Rejected):
                 self._last_client = None
             raise translated from None
-        except (errors.NoCredentialsError, errors.PartialCredentialsError):
+        except errors.NoCredentialsError, errors.PartialCredentialsError:
             self._last_client = None
             raise Rejected(
                 f"there are no credentials for {self}; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY"

@@ -1,7 +1,5 @@
 """Encryption to public keys in the format of `age`, through pyrage. No error repeats a key."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Sequence
 from pathlib import Path

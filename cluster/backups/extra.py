@@ -1,7 +1,5 @@
 """The libraries of the extra `backup`. Only buckets and encryption need them."""
 
-from __future__ import annotations
-
 import shlex
 import sys
 from importlib import import_module

@@ -1,7 +1,5 @@
 """A repository in a folder, usually on another disk or another machine."""
 
-from __future__ import annotations
-
 import errno
 import os
 from collections.abc import Iterable, Iterator, Mapping, Sequence

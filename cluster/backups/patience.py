@@ -3,11 +3,9 @@
 A restore may have run for hours when a connection breaks or its credentials expire.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import BinaryIO, Final, TypeVar
+from typing import BinaryIO, Final
 
 from cluster.backups.place import Place
 from quarkparsec.errors import Rejected, Unavailable
@@ -23,8 +21,6 @@ PAUSE_S_MIN: Final = 0.5
 
 PAUSE_S_MAX: Final = 5.0
 """The longest pause, so that a restore goes on soon after the trouble."""
-
-_Answer = TypeVar("_Answer")
 
 
 class PatientPlace:
@@ -76,7 +72,7 @@ class PatientPlace:
     def upload(self, path: str, file: BinaryIO) -> None:
         self.place.upload(path, file)
 
-    def _repeat(self, request: Callable[[], _Answer]) -> _Answer:
+    def _repeat[Answer](self, request: Callable[[], Answer]) -> Answer:
         """Call `request` until it succeeds, or the patience ends."""
         while True:
             try:

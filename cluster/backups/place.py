@@ -1,7 +1,5 @@
 """The storage interface of a backup repository: a folder or an S3 bucket."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import BinaryIO, Protocol

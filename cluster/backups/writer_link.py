@@ -4,8 +4,6 @@ The writer prints a line of JSON after each attempt. It stores the last blocks a
 closed, and ends at once with its master.
 """
 
-from __future__ import annotations
-
 import shutil
 import sys
 from pathlib import Path

@@ -4,8 +4,6 @@ When hosts join or leave, the launchers update their cluster.json (cluster/maste
 processes reload only the list of these processes and their addresses. Slaves are in the topology.
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 from typing import Final, Protocol

@@ -7,8 +7,6 @@ It names no host: whoever has the secret belongs to the cluster, at any address.
 releases that make different ones can't work together.
 """
 
-from __future__ import annotations
-
 import hmac
 from datetime import UTC, datetime
 from typing import Final

@@ -21,8 +21,6 @@ bytes are limited. A peer that exceeds a limit is disconnected. If there are too
 displaces another (wire/connection_limiter.py), but never an authenticated one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

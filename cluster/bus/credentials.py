@@ -4,8 +4,6 @@ While the cluster's secret is being replaced, there are several. A process authe
 all. Each handshake uses those that are in force at that moment.
 """
 
-from __future__ import annotations
-
 import secrets
 from collections.abc import Callable, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """What every process of a cluster loads first: the configuration, the chain and the secret."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from functools import partial
 from pathlib import Path

@@ -15,8 +15,6 @@ each refused connection as an answer. That ends with the first gap between probe
 blocks meanwhile.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import math

@@ -6,8 +6,6 @@ dropped. A slave only answers over such a link. Its own messages to other proces
 itself.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine
 from typing import Any, Final, NamedTuple

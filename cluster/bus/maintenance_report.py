@@ -1,8 +1,6 @@
 """Maintenance reports: each process tells the leading master about its disk space, last backup, certificate and
 keys."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from pathlib import Path

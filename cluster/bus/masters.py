@@ -5,8 +5,6 @@ one that was paused or cut off may still act as leader. So only the master with 
 messages of the others are ignored.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Collection

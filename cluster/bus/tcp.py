@@ -4,8 +4,6 @@ A machine refuses connections to a port on which nobody listens. A broken networ
 machine that is off.
 """
 
-from __future__ import annotations
-
 import asyncio
 import socket
 import struct

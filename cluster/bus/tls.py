@@ -7,8 +7,6 @@ Bytes are encrypted in memory, not by asyncio's transport. That would hide a con
 and keep a buffer of its own. This way, the bus's limits on handshakes and on unsent bytes hold for TLS, too.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import ssl

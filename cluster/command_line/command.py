@@ -7,8 +7,6 @@ grep and diff, status 1 means "no": a rule forbids it, or the data is damaged. S
 tried: wrong usage, no cluster, no disk. Anything else that is raised is a bug, and keeps its traceback.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Sequence
 from copy import copy

@@ -3,8 +3,6 @@
 That library trusts a file's fields, so they are checked here first.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Reads the private keys that users give to commands: 64 hexadecimal digits, or an encrypted keystore."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sys

@@ -4,8 +4,6 @@ Such a process writes a line to standard output for each report, and its launche
 of contracts reaches the launcher in the same way.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re
@@ -15,7 +13,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import closing, contextmanager
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from quarkparsec.primitives.progress import Step, Track, untracked
+from quarkparsec.primitives.progress import Track, untracked
 
 if TYPE_CHECKING:  # rich loads slowly, and masters, slaves and gateways draw nothing
     from rich.console import Console
@@ -130,7 +128,7 @@ def _write(lines: str) -> None:
 def _throttled_track(report: Callable[[StageProgress], None]) -> Track:
     """Return a `Track` that calls `report` at most every `PROGRESS_REPORT_MS`, and at the end of each stage."""
 
-    def track(stage: str, steps: Collection[Step], /) -> Iterator[Step]:
+    def track[Step](stage: str, steps: Collection[Step], /) -> Iterator[Step]:
         total, due_s = len(steps), 0.0
         for done, step in enumerate(steps):
             if (now_s := time.monotonic()) >= due_s:

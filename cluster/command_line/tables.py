@@ -1,7 +1,5 @@
 """Tables in which a hash or an address stays whole, so that it can be copied."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Parses, edits and describes the allow-lists and the deny-list, for `new-genesis` and `change-rules`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from pathlib import Path

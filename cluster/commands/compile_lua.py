@@ -1,7 +1,5 @@
 """Check a contract in Lua, and print its ABI and bytecode."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, Final

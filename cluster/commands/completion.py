@@ -4,8 +4,6 @@ click finds the candidates. Its own scripts won't do: those for zsh and fish onl
 scripts/quarkparsec isn't, and none completes `--option=value`.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import click

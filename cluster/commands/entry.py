@@ -4,8 +4,6 @@ Each script for operators is a subcommand, which is imported only when it is use
 runs a chain.
 """
 
-from __future__ import annotations
-
 from pkgutil import resolve_name
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Write the state of a chain at one block as a genesis file, in our format or in geth's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -1,7 +1,5 @@
 """Create a genesis file for a chain of your own. It refuses the mistakes that can't be undone later."""
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The options for the rules that `new-genesis` sets and `change-rules` changes, and how fees are shown."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from contextlib import suppress

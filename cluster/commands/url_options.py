@@ -1,7 +1,5 @@
 """The options by which a client command selects its node: a URL, or a data directory."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import wraps
 from pathlib import Path

@@ -12,13 +12,11 @@ Which slave holds which shard, and which slaves have joined or left, is stored b
 (quarkparsec/root/topology.py). The master tells the other processes.
 """
 
-from __future__ import annotations
-
 import re
 import secrets
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Annotated, Final, Literal, TypeVar
+from typing import Annotated, Final, Literal
 
 import msgspec
 
@@ -409,10 +407,7 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         )
 
 
-Process = TypeVar("Process", bound=ProcessConfig)
-
-
-def _find(kind: str, processes: list[Process], name: str) -> Process:
+def _find[Process: ProcessConfig](kind: str, processes: list[Process], name: str) -> Process:
     for process in processes:
         if process.name == name:
             return process

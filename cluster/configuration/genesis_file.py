@@ -5,8 +5,6 @@ saves a summary (`AllocSummary`) together with the other fields and the hash of 
 change, later starts read the summary only.
 """
 
-from __future__ import annotations
-
 import contextlib
 import hashlib
 import mmap

@@ -1,7 +1,5 @@
 """The etcd that `quarkparsec new-cluster` sets up on several hosts. Any other one there is the operator's own."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from cluster.configuration.cluster_file import Endpoint, EtcdConfig

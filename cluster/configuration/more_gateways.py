@@ -1,7 +1,5 @@
 """How an operator adds a gateway process. That depends on what has started the present ones."""
 
-from __future__ import annotations
-
 import shlex
 from typing import Final
 

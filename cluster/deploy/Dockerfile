@@ -1,14 +1,13 @@
 # From the root of the repository: docker build --file cluster/deploy/Dockerfile --tag quarkparsec .
 
-FROM debian:bookworm-slim AS system
+FROM python:3.14-slim-bookworm AS system
 # etcd keeps the log of several masters, curl asks for the health, and tini collects orphaned processes.
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends \
-        ca-certificates curl etcd-client etcd-server python3 tini \
+        ca-certificates curl etcd-client etcd-server tini \
     && rm -r /var/lib/apt/lists/*
 
 FROM system AS build
-RUN apt-get update && apt-get install --yes --no-install-recommends python3-venv
 COPY . /source
 RUN python3 -m venv /opt/quarkparsec \
     && /opt/quarkparsec/bin/pip install --no-cache-dir --constraint /source/scripts/constraints.txt '/source[backup]'

@@ -1,7 +1,5 @@
 """Where a development chain keeps its databases: in the folders of a cluster, or in memory."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final

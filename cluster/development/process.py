@@ -1,8 +1,6 @@
 """The processes of a development chain. The master's process does all the work, and listens on the slaves' ports,
 too."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from contextlib import closing, suppress

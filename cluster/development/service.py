@@ -4,8 +4,6 @@ Everything happens in the event loop's thread, and is complete when the answer i
 notified of new blocks by then.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

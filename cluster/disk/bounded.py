@@ -3,8 +3,6 @@
 A file that is past its limit raises OSError, so callers report that like any other reason why a file can't be read.
 """
 
-from __future__ import annotations
-
 import errno
 import io
 import json

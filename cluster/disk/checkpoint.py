@@ -8,8 +8,6 @@ numbers its own tables in the same way, and would write into a shared one.
 A compaction may replace tables or logs during the copy. Then the copy starts over.
 """
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 from collections.abc import Iterator
@@ -95,7 +93,7 @@ def copy_database(database: Path, copy: Path) -> None:
 def _manifest_if_there(database: Path) -> Manifest | None:
     try:
         return read_manifest(database)
-    except (FileNotFoundError, UnicodeDecodeError):
+    except FileNotFoundError, UnicodeDecodeError:
         return None
 
 

@@ -13,8 +13,6 @@ LevelDB's own lookup is still used where an iterator would be worse:
   large rows in it. Anybody can make such rows.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

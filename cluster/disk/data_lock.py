@@ -8,8 +8,6 @@ run-slave` may outlive their launcher: the next start leaves them alone, and the
 the directory, a process needs all locks for itself.
 """
 
-from __future__ import annotations
-
 import contextlib
 import fcntl
 import os

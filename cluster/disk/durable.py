@@ -3,8 +3,6 @@
 The exceptions are LevelDB, and files that no start depends on: see `SCRATCH_WRITERS` in tests/tidy/rules.py.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

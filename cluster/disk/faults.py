@@ -5,8 +5,6 @@ accepted still fits, and reads continue. If other programs fill the disk complet
 database must then be reopened, which also needs space.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

@@ -1,7 +1,5 @@
 """When the last backup was made from a data directory. Only warnings depend on it, so errors are ignored."""
 
-from __future__ import annotations
-
 import contextlib
 import time
 from pathlib import Path
@@ -23,6 +21,6 @@ def last_backup_s(data_dir: Path) -> int:
     """Return the Unix time of the last backup of `data_dir`, or 0 if there was none."""
     try:
         noted_s = int(bounded.read_file(data_dir / LAST_BACKUP_FILE, bounded.NOTE))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
     return noted_s if 0 < noted_s <= time.time() else 0

@@ -8,8 +8,6 @@ LevelDB's db/version_edit.cc.
 Checksums aren't verified here, because LevelDB does that when it opens the database.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final, NamedTuple
 

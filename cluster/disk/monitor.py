@@ -5,8 +5,6 @@ A hanging disk blocks every thread that touches it, perhaps the event loop, too.
 another one, which never touches the disk, evaluates them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading

@@ -1,7 +1,5 @@
 """How many files and sockets this process may have open, and how many of them may be clients' connections."""
 
-from __future__ import annotations
-
 import resource
 from contextlib import suppress
 from typing import Final

@@ -4,8 +4,6 @@ Files are known by their names. A database, the data of an etcd member and an un
 all other folders, each entry counts by itself, and the folder stays if it holds anything else.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import shutil

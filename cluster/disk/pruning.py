@@ -4,8 +4,6 @@ Under load, LevelDB's own compactions do the latter. They only follow writes, so
 in pieces, once much of it has been deleted. Writes have to wait for such a piece (`LevelDBStore.compact_from`).
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

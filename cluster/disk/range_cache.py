@@ -5,8 +5,6 @@ writes the same blocks again and again, and each revert scans for them and delet
 scans would get slower with every test.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterator, Mapping

@@ -1,7 +1,5 @@
 """The records in LevelDB's logs and manifests. For the format, see LevelDB's doc/log_format.md."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cache
 from typing import Final

@@ -5,8 +5,6 @@ garbage in the part that wasn't synced. And if a damaged length makes a log or t
 opens the database without the later writes, and deletes them.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Final

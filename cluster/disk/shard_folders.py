@@ -9,8 +9,6 @@ The name of a folder shows its state, and renaming is atomic. So the next proces
 last one ended.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Iterator

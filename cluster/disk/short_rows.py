@@ -9,8 +9,6 @@ LevelDB's own compression would save as much, but doubles the cost of compaction
 such rows.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.state.account import NO_STORAGE_NO_CODE

@@ -1,19 +1,15 @@
 """Runs work on databases in threads. LevelDB crashes the process if it is closed while another thread uses it."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Callable
-from typing import Final, TypeVar
-
-Result = TypeVar("Result")
+from typing import Final
 
 _PENDING: Final[set[threading.Event]] = set()
 """An event for each piece of work that is queued or running. Its thread sets it when the work has ended."""
 
 
-async def run_in_thread(work: Callable[[], Result]) -> Result:
+async def run_in_thread[Result](work: Callable[[], Result]) -> Result:
     """Run `work` in a thread. A cancelled caller still waits for its end, and may then close the database."""
     ended = threading.Event()
 

@@ -1,7 +1,5 @@
 """The last topology that a slave has received, in a file with a checksum."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

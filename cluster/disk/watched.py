@@ -1,17 +1,13 @@
 """Hot reload: the contents of files that an operator may replace while the node runs."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from quarkparsec.errors import InvalidInput
 
 log = logging.getLogger("files")
-
-Contents = TypeVar("Contents")
 
 
 def version_of(paths: Sequence[Path]) -> list[object]:
@@ -28,7 +24,7 @@ def version_of(paths: Sequence[Path]) -> list[object]:
     return found
 
 
-class Watched(Generic[Contents]):
+class Watched[Contents]:
     """The parsed contents of some files. If a change makes them invalid, the last valid contents stay, with one
     warning."""
 

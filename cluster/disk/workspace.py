@@ -3,8 +3,6 @@
 A running cluster may use the same disk. So the work ends before that cluster would have to refuse transactions.
 """
 
-from __future__ import annotations
-
 import shutil
 import signal
 from collections.abc import Callable, Iterator

@@ -11,8 +11,6 @@ database is opened again. The attribute itself isn't synced, so after a power cu
 Copies of a log have none, and neither do logs on a file system without such attributes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import sys

@@ -9,8 +9,6 @@ also for the bytes of the others. A shard syncs its block before the commit, and
 delay slows the making of blocks, and never keeps a committed one from its readers.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Final

@@ -4,8 +4,6 @@ Other projects have a module of that name, too. Ours can't be renamed, because `
 `python -m cluster` are promised. So this folder is also installed outside of it, as `quarkparsec_entry`.
 """
 
-from __future__ import annotations
-
 import sys
 from importlib import import_module
 from importlib.util import find_spec

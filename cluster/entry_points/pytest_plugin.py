@@ -4,8 +4,6 @@ pytest imports this module in every run, so it loads nothing of the node until a
 installed outside of the package `cluster`, because a user's project may have a module of that name.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Disaster recovery: runs a copy of one etcd member as a single-node cluster, to read its data without a quorum."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

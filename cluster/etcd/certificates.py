@@ -8,8 +8,6 @@ The running members trust such a certificate without any change.
 No certificate has a common name: beside a password, etcd accepts none that has.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from ipaddress import ip_address
@@ -88,7 +86,7 @@ def _names_in(certificate: x509.Certificate) -> set[x509.GeneralName]:
 def _names_in_file(path: Path) -> set[x509.GeneralName]:
     try:
         return _names_in(x509.load_pem_x509_certificate(bounded.read_file(path, bounded.PEM)))
-    except (FileNotFoundError, ValueError, x509.ExtensionNotFound):
+    except FileNotFoundError, ValueError, x509.ExtensionNotFound:
         return set()
 
 

@@ -7,8 +7,6 @@ Each member has two ports in a row: the one in the configuration for the masters
 members.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import re
@@ -319,7 +317,7 @@ def have_quorum(others: Access) -> bool:
     with closing(Etcd(others)) as etcd:
         try:
             etcd.read([get("/")], ETCD_TIMEOUT_MS)
-        except (Rejected, Unavailable):
+        except Rejected, Unavailable:
             return False
     return True
 

@@ -1,7 +1,5 @@
 """Gives a new etcd the password with which the masters log in. Every host may try that at the same time."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from typing import Any
 

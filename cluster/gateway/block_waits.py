@@ -7,8 +7,6 @@ A block that a request names may already exist elsewhere. A follower waits for i
 master has every block that exists, so its gateway only makes sure that it has received them all.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Sequence

@@ -5,13 +5,11 @@ target's shard, which finds all other accounts itself (quarkparsec/shard/calls/c
 same in both places.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import Any, Final, TypeVar, cast
+from typing import Any, Final, cast
 
 from msgspec.structs import replace
 
@@ -52,8 +50,6 @@ from quarkparsec.wire.simulation import (
     SimulatedBlock,
 )
 from quarkparsec.wire.traces import Trace, TraceCall, TraceOptions, Traces
-
-Response = TypeVar("Response")
 
 OneCall = ReadOnlyCall | EstimateGas | ListAccesses | TraceCall
 
@@ -175,7 +171,7 @@ class CallDispatcher:
         )
         return error_of(answer, elsewhere, development=self._router.genesis.development)
 
-    async def _ask(
+    async def _ask[Response](
         self,
         kind: Any,
         answer_kind: type[Response],
@@ -221,7 +217,7 @@ class CallDispatcher:
         keys = await self._router.keys_of_calls(requests)
         return [call._replace(frame_key=key) for call, key in zip(requests, keys, strict=True)]
 
-    async def _send(self, query: OneCall, kind: type[Response]) -> Response:
+    async def _send[Response](self, query: OneCall, kind: type[Response]) -> Response:
         """Send `query` to a sandbox of its shard. While that slave is flooded, the shards take turns. Raises the
         call's errors."""
         slaves, shard_id = self._router.slaves, ShardId(query.shard_id)
@@ -234,7 +230,7 @@ class CallDispatcher:
                 return await self._send_counted(replace(query, shard_id=other), kind)
         return await self._send_counted(query, kind)
 
-    async def _send_counted(self, query: OneCall, kind: type[Response]) -> Response:
+    async def _send_counted[Response](self, query: OneCall, kind: type[Response]) -> Response:
         slaves, shard_id = self._router.slaves, ShardId(query.shard_id)
         self._open[slave := slaves.holder(shard_id)] += 1
         try:

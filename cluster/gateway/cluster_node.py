@@ -5,8 +5,6 @@ hasn't applied that epoch yet, it waits for it. So an answer is never older than
 seen.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os
@@ -46,7 +44,6 @@ from quarkparsec.jsonrpc.gateway.history_account import with_history
 from quarkparsec.jsonrpc.next_block import rules_after
 from quarkparsec.jsonrpc.node import (
     ClusterView,
-    Made,
     NewArrivals,
     ShardLoad,
     ShardStatus,
@@ -59,7 +56,7 @@ from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.shard.calls.messages import parameters_of
 from quarkparsec.shard.queries.accounts import ReadPendingNonce
 from quarkparsec.shard.queries.blocks import MinedTransaction, ReadSize, entry_of
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.shard.queries.table import read_response
 from quarkparsec.types import (
     Address,
@@ -246,14 +243,14 @@ class ClusterNode:
             slaves.topology.hosts(),
         )
 
-    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
+    async def render_view[Made](self, items: int, view: Callable[[], Made]) -> Made:
         return (
             view()
             if items <= LARGE_VIEW_ITEMS
             else await self._worker_thread.run(view, is_large=True)
         )
 
-    async def shared(
+    async def shared[Made](
         self,
         name: Hashable,
         make: Callable[[], Awaitable[Made]],
@@ -269,11 +266,11 @@ class ClusterNode:
 
     # --- queries to shards
 
-    async def request(self, query: Query[Any, Result]) -> Result:
+    async def request[Result](self, query: Query[Any, Result]) -> Result:
         (result,) = await self._decode_answers([query], [await self._router.request(query)])
         return result
 
-    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+    async def request_all[Result](self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         answers = await asyncio.gather(*(self._router.request(query) for query in queries))
         return await self._decode_answers(queries, answers)
 
@@ -349,7 +346,7 @@ class ClusterNode:
         )
         return await with_lost_arrivals(self, head, after, dict(zip(slaves, answers, strict=True)))
 
-    async def search(
+    async def search[Made](
         self, searches: Sequence[queries.SearchQuery], kind: type[Made]
     ) -> Sequence[Made]:
         return await asyncio.gather(*(self._router.search(query, kind) for query in searches))
@@ -426,7 +423,7 @@ class ClusterNode:
 
     # --- internals
 
-    async def _order(self, order: Message, kind: type[Result]) -> Result:
+    async def _order[Result](self, order: Message, kind: type[Result]) -> Result:
         """Send `order` to the master, and return its answer, which must be a `kind`."""
         return answer_of("the master", await self._router.root.order(order), kind)
 
@@ -448,7 +445,7 @@ class ClusterNode:
         except Unavailable:
             return None
 
-    async def _decode_answers(
+    async def _decode_answers[Result](
         self, queries: Sequence[Query[Any, Result]], answers: Sequence[bytes]
     ) -> Sequence[Result]:
         """Decode the shards' `answers` to `queries`, large ones in the worker thread, and overlay the history

@@ -1,7 +1,5 @@
 """In-process transport: a gateway reaches a master and slaves in its own process by function calls."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol

@@ -3,8 +3,6 @@
 Transactions are counted over a fixed time, so the figures don't depend on the block rate.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Final

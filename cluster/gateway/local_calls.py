@@ -7,8 +7,6 @@ fault. Attempts take turns, and only a share of the time (`jsonrpc.gateway.call_
 The EVM is loaded in the background. Until then, and without the native interpreter, all calls go to sandboxes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

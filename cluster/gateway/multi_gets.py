@@ -5,8 +5,6 @@ was ready. But after a tick that has carried several requests, the next one wait
 waits, and the busier a gateway is, the less each request costs it and the slaves.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, MutableSequence
@@ -178,7 +176,7 @@ class MultiGets:
             request = MultiGet(shard_id, shard_count, epoch, keys)
             answer = await self._slaves.request_replica(shard_id, request, MultiGot)
             batch.values = dict(zip(keys, answer.values, strict=True))
-        except (Elsewhere, PrunedHistory):
+        except Elsewhere, PrunedHistory:
             pass  # the single queries retry, or raise an error of the right kind
         except QuarkparsecError as error:
             if isinstance(error, Unavailable) and not self._slaves.has_older_replica(shard_id):

@@ -1,7 +1,5 @@
 """The pending block, as far as a gateway can predict it. On a development chain, the master knows more."""
 
-from __future__ import annotations
-
 import time
 
 from cluster.gateway.router import Router

@@ -4,8 +4,6 @@ Under load, pointers are piggybacked on the transactions that go to the same sla
 their own: at once if the gateway is idle, and otherwise every `POINTER_WAIT_MS`. No request waits for those.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import defaultdict

@@ -4,8 +4,6 @@ Followers that keep up all wait for the same block. Its block range is built onc
 catches up on large blocks, the next range is prefetched while it receives and authenticates the last one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections import OrderedDict
@@ -20,7 +18,7 @@ from cluster.runtime.driver import now_ms
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.quotas import Shares
 from quarkparsec.network.range_assembly import read_range
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.types import Epoch, Hash32
 from quarkparsec.wire.connection_limiter import network_of
 from quarkparsec.wire.envelope import Message
@@ -86,7 +84,7 @@ class RangeServer:
     async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
         return await self._router.root.request(query)
 
-    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+    async def request_all[Result](self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         return await self._request_all(queries)
 
     async def hash_of(self, number: Epoch) -> Hash32:

@@ -5,8 +5,6 @@ After a handover, the new producer is offered those, and everything in this clus
 or refused them.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Coroutine, Sequence

@@ -9,8 +9,6 @@ waits for the highest one there. If there are gateways with other ports, or this
 request first waits for the next renewal of the lease.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

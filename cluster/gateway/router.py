@@ -9,13 +9,11 @@ notify the gateway of the change, and the router retries. It may also be the sla
 yet, so the router retries without a notice, too, with exponential backoff.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from functools import partial
-from typing import Any, Final, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
 from cluster.bus.connection import Credentials
 from cluster.bus.identity import Identity
@@ -56,8 +54,6 @@ from quarkparsec.wire.root_queries import (
     ReadContractFilter,
     RemovedLogs,
 )
-
-Outcome = TypeVar("Outcome")
 
 
 class Arrangement(NamedTuple):
@@ -208,12 +204,12 @@ class Router:
 
         return await self.settled(attempt)
 
-    async def search(self, query: SearchQuery, kind: type[Outcome]) -> Outcome:
+    async def search[Outcome](self, query: SearchQuery, kind: type[Outcome]) -> Outcome:
         """Ask a shard for a page of a search. Raises Unavailable."""
         ask = partial(self.slaves.request_replica, ShardId(query.shard_id), query, kind)
         return await self.settled(ask)
 
-    async def settled(self, attempt: Callable[[], Awaitable[Outcome]]) -> Outcome:
+    async def settled[Outcome](self, attempt: Callable[[], Awaitable[Outcome]]) -> Outcome:
         """Retry `attempt` until it no longer raises Elsewhere, and return its result. Raises Unavailable."""
         waited_ms = 0
         while True:

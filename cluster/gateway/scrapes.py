@@ -8,8 +8,6 @@ Anybody may scrape. So all scrapes share one collection, and its result is cache
 nothing is collected.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

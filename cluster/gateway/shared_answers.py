@@ -1,12 +1,9 @@
 """The answers that all clients ask for, such as the suggested tip and the latest block. Each is made once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Hashable
 from typing import Any, Final
 
-from quarkparsec.jsonrpc.node import Made
 from quarkparsec.primitives.cache import Cache
 
 ANSWERS_MAX: Final = 32
@@ -20,7 +17,7 @@ class SharedAnswers:
         self._made: Final[Cache[Hashable, Any]] = Cache(ANSWERS_MAX)
         self._making: Final[dict[Hashable, asyncio.Event]] = {}
 
-    async def get(
+    async def get[Made](
         self, key: Hashable, make: Callable[[], Awaitable[Made]], keeps: Callable[[Made], bool]
     ) -> Made:
         """Return the answer for `key`, from `make` if it is missing. It is kept if `keeps` says so.

@@ -3,8 +3,6 @@
 Each filter is stored by two slaves, so it survives the restart of one. Rendezvous hashing of its name chooses them.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -1,11 +1,9 @@
 """A gateway's connections to the slaves, and which slave has which shard."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Awaitable, Callable, Collection
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from cluster.bus.lease_tracker import RECOVERY_MS
 from cluster.gateway.startup import Startup
@@ -14,8 +12,6 @@ from quarkparsec.root.topology import ShardGroup, Topology
 from quarkparsec.types import ShardId
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import Admit, AtShard
-
-Response = TypeVar("Response")
 
 _POLL_S: Final = 0.01
 
@@ -97,7 +93,7 @@ class Slaves:
         links = map(self._links.link, self.group(shard_id).replicas)
         return any(link is not None and link.is_older for link in links)
 
-    async def request_replica(
+    async def request_replica[Response](
         self, shard_id: ShardId, message: Message, kind: type[Response]
     ) -> Response:
         """Ask the leader of a shard, or another replica if the leader can't answer. Raises Unavailable."""
@@ -120,7 +116,9 @@ class Slaves:
                 raise
         return await self._ask(last, message, kind)  # the pause may have broken the connection
 
-    async def request(self, name: str, message: Message, kind: type[Response]) -> Response:
+    async def request[Response](
+        self, name: str, message: Message, kind: type[Response]
+    ) -> Response:
         """Ask a slave for an answer of this type. Raises Unavailable if the slave can't be reached."""
         if self._start.is_starting and self._topology is not None:
             await self._start.until_shards(self._shards_needed(name, message))
@@ -134,7 +132,7 @@ class Slaves:
             return {ShardId(submission.shard_id) for submission in message.submissions}
         return self.topology.shards_of(name)
 
-    async def _ask(self, name: str, message: Message, kind: type[Response]) -> Response:
+    async def _ask[Response](self, name: str, message: Message, kind: type[Response]) -> Response:
         link = self._links.link(name)
         if link is None or not link.connected:
             await self._until_reconnected(name)

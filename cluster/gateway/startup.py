@@ -5,8 +5,6 @@ started once it has taken part in the epochs, or has reported that it can't. If 
 once.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Collection

@@ -5,8 +5,6 @@ needs the directory. What a multi-get doesn't bring is asked with a query of its
 move.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Awaitable, Callable, Sequence

@@ -1,7 +1,5 @@
 """The driver of the state machine that searches for a transaction (quarkparsec/jsonrpc/gateway/search.py)."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any, Final
@@ -21,7 +19,6 @@ from quarkparsec.jsonrpc.gateway.search import (
     SearchFailed,
     SearchKind,
     SlaveResponse,
-    Sought,
 )
 from quarkparsec.shard.queries.multi_get import POINTER, TRANSACTION
 from quarkparsec.types import Hash32, ShardKey
@@ -78,7 +75,7 @@ class TransactionSearch:
         search = Search(HOW_FAR, root.head().number, keys)
         return await self._run_search(search, HOW_FAR, transaction_hash)
 
-    async def _run_search(
+    async def _run_search[Sought: (FoundTransaction, FoundStatus)](
         self, search: Search[Sought], kind: SearchKind[Sought], transaction_hash: Hash32
     ) -> Sought | None:
         """Run a `search` of this `kind` to its end, and return what it has found, or None."""
@@ -111,11 +108,11 @@ class TransactionSearch:
         try:
             async with asyncio.timeout(POINTER_TIMEOUT_MS / 1000):
                 pointer = await get(shard_id, topology.shard_count, epoch, key)
-        except (Unavailable, TimeoutError):
+        except Unavailable, TimeoutError:
             return ()
         return pointer.keys if isinstance(pointer, Pointer) else ()
 
-    async def _ask(
+    async def _ask[Sought: (FoundTransaction, FoundStatus)](
         self, kind: SearchKind[Sought], transaction_hash: Hash32, ask: AskSlaves
     ) -> list[SlaveResponse[Sought] | QuarkparsecError]:
         """Query the slaves of `ask`, and return each one's answer or error.

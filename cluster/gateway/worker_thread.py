@@ -4,17 +4,13 @@ A single transaction can emit 80,000 logs. Decoding its receipt takes half a sec
 again and again.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, TypeVar
+from typing import Final
 
 from cluster.limits import LARGE_PIECES_MAX
 from quarkparsec.errors import Unavailable
-
-Result = TypeVar("Result")
 
 
 class WorkerThread:
@@ -24,7 +20,7 @@ class WorkerThread:
         self._thread: Final = ThreadPoolExecutor(1, "large-answers")
         self._waiting = 0
 
-    async def run(self, work: Callable[[], Result], *, is_large: bool) -> Result:
+    async def run[Result](self, work: Callable[[], Result], *, is_large: bool) -> Result:
         """Run `work`, in the thread if it `is_large`, and return its result. Raises Unavailable if too many jobs are
         queued.
         """

@@ -4,8 +4,6 @@ It is a gzipped tar archive of the files that `quarkparsec new-cluster` writes, 
 unpack it, and an archive that `tar` has made of a data directory is a bundle, too. Only those files are taken.
 """
 
-from __future__ import annotations
-
 import gzip
 import io
 import re

@@ -1,7 +1,5 @@
 """Forecasts: builds the planner's input for a requested change of hosts or replicas, and describes the result."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Final

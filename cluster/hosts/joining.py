@@ -7,8 +7,6 @@
 Each step may be repeated, so the same command resumes after an interruption.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import time

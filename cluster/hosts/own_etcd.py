@@ -3,8 +3,6 @@
 A file records whether `run-host` runs it. Otherwise the operator does, on the same data.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Final

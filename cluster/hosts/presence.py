@@ -1,7 +1,5 @@
 """Which processes are connected to the leading master, according to `admin_status`."""
 
-from __future__ import annotations
-
 from collections.abc import Container
 
 from cluster.configuration.cluster_file import ClusterConfig

@@ -1,7 +1,5 @@
 """Prints how the planner carries out a requested change: its steps, its copies, and what it waits for."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import time

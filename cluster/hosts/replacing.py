@@ -11,8 +11,6 @@ A machine with the lost host's address changes nothing in the roster: its proces
 Each step may be repeated, so the same command resumes after an interruption.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Collection, Iterable

@@ -1,8 +1,6 @@
 """One host's copy of the roster (cluster/master/consensus/roster.py), with which it keeps its cluster.json up to
 date."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from typing import Final
@@ -70,7 +68,7 @@ class RosterFollower:
             try:
                 await asyncio.to_thread(self.read)
                 known = self.config
-            except (QuarkparsecError, OSError):  # the masters say what is wrong
+            except QuarkparsecError, OSError:  # the masters say what is wrong
                 continue
             for line in self._describe_changes(before, known):
                 console.print(line, markup=False, highlight=False)

@@ -1,7 +1,5 @@
 """Runs the processes of one host, and follows the roster: its master and its etcd member may come and go."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import shutil
@@ -201,7 +199,7 @@ async def _apply(
     try:
         host.follower.save()  # in this thread, which also drops removed slaves from the file
         put_aside_what_has_moved(host)
-    except (QuarkparsecError, OSError):
+    except QuarkparsecError, OSError:
         return False
     await etcd_supervisor.keep_only(members)
     await supervisor.keep_only(others)

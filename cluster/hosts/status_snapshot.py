@@ -1,7 +1,5 @@
 """Builds the planner's snapshot of the cluster from a gateway's answers."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence, Set
 
 from quarkparsec.errors import Unavailable

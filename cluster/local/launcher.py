@@ -9,8 +9,6 @@ A start that is refused leaves the directory as it was. If the processes don't c
 a cluster whose set of processes is unchanged gets its old settings back.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import AsyncExitStack, ExitStack, suppress
@@ -428,7 +426,7 @@ async def show_blocks(console: Console, directory: DataDirectory, head: int) -> 
             nonlocal head
             try:
                 view = await read_status(admin)
-            except (Rejected, Unavailable):
+            except Rejected, Unavailable:
                 return head, head
             network = view.network
             if network.role == "follower":
@@ -441,7 +439,7 @@ async def show_blocks(console: Console, directory: DataDirectory, head: int) -> 
             try:
                 async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
                     return [*map(BlockSize.read, await admin.call("admin_getBlocks", after))]
-            except (Rejected, Unavailable, TimeoutError):  # `watch` says why
+            except Rejected, Unavailable, TimeoutError:  # `watch` says why
                 return ()
 
         await until_synced(console, read_heads)

@@ -5,8 +5,6 @@ differ for a good reason, such as a forwarded port. So the master records the re
 answers there, and no longer at the recorded one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging
@@ -87,7 +85,7 @@ class SlaveAddresses:
         try:
             link = PeerLink(place.name)
             connection = await connect(place.host, place.port, self._credentials, link)
-        except (InvalidInput, Rejected, Unavailable):
+        except InvalidInput, Rejected, Unavailable:
             return False
         connection.close()
         return connection.peer == Peer(Role.SLAVE, place.name)

@@ -1,7 +1,5 @@
 """The autopilot's driver in the leading master: starts its steps, logs them, and reports their results to it."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

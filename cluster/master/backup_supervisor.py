@@ -4,8 +4,6 @@ The writer is a process of its own (cluster/commands/backups/continuous/). The m
 one that hangs only shows as lag.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator

@@ -4,8 +4,6 @@ The filter is built when a gateway first asks for it. A directory may have milli
 slices, between which the master continues with its epochs.
 """
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

@@ -4,13 +4,11 @@ quarkparsec/replication/placement/control_planner.py decides which. The launcher
 match.
 """
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 from collections.abc import Callable, Mapping
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from msgspec.structs import replace
 
@@ -38,8 +36,6 @@ from quarkparsec.replication.placement.control_plane import (
     Promote,
     RosterChange,
 )
-
-Result = TypeVar("Result")
 
 
 class PortBlocked(Rejected):
@@ -162,7 +158,7 @@ class MasterControlPlane:
             raise Rejected("this cluster has no etcd")
         return etcd
 
-    async def _in_thread(self, work: Callable[..., Result], *arguments: object) -> Result:
+    async def _in_thread[Result](self, work: Callable[..., Result], *arguments: object) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work, *arguments)
 
 

@@ -7,8 +7,6 @@ A restore over the same folder leaves alone the files that are still there. So w
 replaced now and then by one with another name, and a restore has to create its own anew.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ctypes

@@ -4,8 +4,6 @@ quarkparsec/root/health.py puts together what is known. This module brings it th
 the gateways that follow this master, and the answers of the etcd members (etcd_health.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

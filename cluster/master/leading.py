@@ -10,8 +10,6 @@ A slave that knows the secret but isn't in the topology has to wait until it is 
 topology, and its messages are ignored. Only a few such slaves may wait at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time

@@ -5,8 +5,6 @@ outlives the terms. Afterwards, no master may lead for long enough to move that 
 So the master beside it does that, even as a standby.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from concurrent.futures import ThreadPoolExecutor

@@ -5,8 +5,6 @@ runs the timers. Before a slave is added, the master connects to it. If nothing 
 chain or release, it is refused with the error of the handshake, and nothing changes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -4,8 +4,6 @@ It outlives a disk that takes no writes, and also a damaged database if other ma
 always leads, and may have the first gateway in its process.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """The master's answers to queries about the root chain and the directory. They change nothing."""
 
-from __future__ import annotations
-
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX
 from quarkparsec.errors import InvalidInput, PrunedHistory
 from quarkparsec.limits import BLOCK_HASH_WINDOW, HISTORY_WINDOW

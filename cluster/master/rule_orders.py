@@ -4,8 +4,6 @@ A chain of an older release switches once every process of the configuration is 
 that is disconnected may be old, and would be locked out. From the switch on, the handshake refuses older processes.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

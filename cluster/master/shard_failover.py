@@ -5,8 +5,6 @@ quarkparsec/root/failover/promotions.py decides when a shard needs another leade
 This module asks the replicas what they have, and runs the timer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """Splits in the master's process: lets the slaves prepare, and waits for the root block that doubles the shards."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Spreading in the master's process: begins what the policy or an operator has chosen, and logs the progress."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final

@@ -17,14 +17,12 @@ In return, the standby receives the status of all processes. If it leads next, i
 leading master's time. It can also read what its own chain lacks.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from cluster.bus.connection import Connection, Credentials
 from cluster.bus.identity import Identity
@@ -69,7 +67,6 @@ GIVE_WAY_MS: Final = 3_000
 
 log = logging.getLogger("standby")
 
-Result = TypeVar("Result")
 
 HEARTBEATS_PER_SAMPLE: Final = 10
 """The heartbeats per sample of packet loss on the host of etcd's leader. If a fifth of all packets is lost, nine of
@@ -215,7 +212,7 @@ class Standby:
         while await self._in_thread(partial(self._copy.take, await self.link.read_chain())):
             pass
 
-    async def _in_thread(self, work: Callable[[], Result]) -> Result:
+    async def _in_thread[Result](self, work: Callable[[], Result]) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
     def _log_status(self, message: str) -> None:

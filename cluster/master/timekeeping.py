@@ -1,7 +1,5 @@
 """Reads the leading master's clocks. quarkparsec/root/clock.py decides which time to trust."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Iterator
 from typing import Final

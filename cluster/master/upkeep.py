@@ -1,8 +1,6 @@
 """A master's maintenance report (`cluster.bus.maintenance_report`), which also lists the producers whose keys it
 has."""
 
-from __future__ import annotations
-
 from functools import lru_cache
 from pathlib import Path
 

@@ -9,8 +9,6 @@ Samples travel by name, and a gateway leaves out those that it doesn't know. So 
 changes the labels or the buckets of one, it must also change its name.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final, Literal
 

@@ -3,8 +3,6 @@
 Prometheus refuses a whole scrape for one malformed line. So whatever doesn't fit the catalogue is left out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
 from typing import Final

@@ -1,7 +1,5 @@
 """What a gateway counts: the requests on its public port, over HTTP and WebSockets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final
 

@@ -5,8 +5,6 @@ It times the epochs by looking at the root machine's state after each step. The 
 blocks visible). A lane that an epoch skips has no time, and neither has any phase of an aborted attempt.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path

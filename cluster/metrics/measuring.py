@@ -3,8 +3,6 @@
 Nothing here needs prometheus-client. Only a gateway loads that, at its first scrape, so no start waits for it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import resource

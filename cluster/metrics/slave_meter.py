@@ -7,8 +7,6 @@ Prometheus sees no increase in the first value of a series. So the totals have n
 the start, and lose nothing when shards are split or moved.
 """
 
-from __future__ import annotations
-
 import logging
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping

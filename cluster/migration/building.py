@@ -4,8 +4,6 @@ Each begins as a copy that shares its tables with the old one, so the old files 
 is checked against its root before the migration block and after it, and so are all blocks and the supply.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager

@@ -9,8 +9,6 @@ Every process and command asks here whether it must migrate. So the code that co
 imported where it runs.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

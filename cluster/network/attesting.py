@@ -1,8 +1,6 @@
 """The leading master's work for a chain's members: it signs with their keys, and exchanges attestations with its
 sources and followers. The logic is in quarkparsec/root/members."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -3,8 +3,6 @@
 A file against a member stops nothing: one member must not be able to halt the others.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path
@@ -72,5 +70,5 @@ class EvidenceFiles:
 def _read(path: Path) -> Evidence | None:
     try:
         return replace(Evidence.decode(bounded.read_file(path, bounded.JSON_TEXT)), batch=b"")
-    except (InvalidInput, OSError):
+    except InvalidInput, OSError:
         return None

@@ -1,8 +1,6 @@
 """The requests of a follower or a light client to another cluster. Errors are RpcError, Unavailable and
 InvalidInput."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64encode
 from typing import Annotated, Any, Final

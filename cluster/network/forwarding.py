@@ -5,11 +5,9 @@ They try the source that is nearest to the producer, and the next one if that fa
 transaction can't be verified, but it is no commitment either. Receipts come only from the follower's own blocks.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
-from typing import Annotated, Any, Final, Literal, Protocol, TypeVar
+from typing import Annotated, Any, Final, Literal, Protocol
 
 import msgspec
 
@@ -43,8 +41,6 @@ _REPEATED: Final = ("already known", "nonce too low")
 
 _POLL_S: Final = 0.02
 _STAGES: Final = {stage.name.lower(): stage for stage in Stage}
-
-Result = TypeVar("Result")
 
 
 class _Ack(msgspec.Struct, rename="camel"):
@@ -200,7 +196,7 @@ class Forwarder:
             heads.append(self._latest_known())
             return await client.batch(calls)
 
-        outcomes = list(map(_outcome, raws, await self._ask_nearest(attempt)))
+        outcomes = list(map(_outcome, raws, await self._ask_nearest(attempt), strict=False))
         for position, outcome in enumerate(outcomes if len(heads) > 1 else ()):
             if isinstance(outcome, RpcError) and str(outcome).startswith(_REPEATED):
                 transaction_hash = keccak(raws[position])
@@ -241,7 +237,7 @@ class Forwarder:
                 return
             await asyncio.sleep(_POLL_S)
 
-    async def _ask_or_none(
+    async def _ask_or_none[Result](
         self, ask: Callable[[SourceClient], Awaitable[Result]]
     ) -> Result | None:
         """Run `ask` like `_ask_nearest`, but return None on any error. The follower then answers from its own
@@ -251,7 +247,9 @@ class Forwarder:
         except QuarkparsecError:
             return None
 
-    async def _ask_nearest(self, ask: Callable[[SourceClient], Awaitable[Result]]) -> Result:
+    async def _ask_nearest[Result](
+        self, ask: Callable[[SourceClient], Awaitable[Result]]
+    ) -> Result:
         """Run `ask` against the sources, nearest first, and return the first answer. Raises RpcError if a source
         refuses, and Unavailable."""
         await self._until_first_response()

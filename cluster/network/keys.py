@@ -4,8 +4,6 @@ Each line has a private key, or says in JSON where a remote signer is. The last 
 because a block is signed when a follower asks for it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import secrets

@@ -1,8 +1,6 @@
 """The leading master signs landmarks for its members, and exchanges those signatures with its sources.
 The logic is in quarkparsec/root/members/landmarks.py."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from typing import Annotated, Final

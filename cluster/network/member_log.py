@@ -1,7 +1,5 @@
 """Logs when a member stops signing, and when it signs again."""
 
-from __future__ import annotations
-
 import logging
 from typing import Final
 

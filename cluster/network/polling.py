@@ -1,8 +1,6 @@
 """Source polling: the leading master fetches blocks with one task for each source. The logic is in
 quarkparsec/network/follower.py."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

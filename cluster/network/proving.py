@@ -3,8 +3,6 @@
 Errors are RpcError, Unavailable and InvalidInput.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Sequence
 from contextlib import suppress

@@ -4,8 +4,6 @@ The signer isn't trusted to be right: each signature must be the expected addres
 needs that signature, so blocks continue while it is slow or unreachable.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ssl
 from typing import Final

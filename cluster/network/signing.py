@@ -1,14 +1,12 @@
 """The leading master's keys: it signs root blocks for followers, and changes the producer for operators."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 from cluster.bus.identity import Identity
 from cluster.network.keys import KEY_FILE, KeyFile, read_keys
@@ -44,7 +42,6 @@ HEAVY_READS_MAX: Final = 16
 RETIRE_RETRY_S: Final = 10
 """The pause after a former key's remote signer has failed."""
 
-Result = TypeVar("Result")
 
 log = logging.getLogger("network")
 
@@ -218,7 +215,7 @@ class Signing:
     def _request(self, act: Callable[..., None], *arguments: object) -> None:
         self._driver.run(lambda: self._machine.request(now_ms(), act, *arguments))
 
-    async def read(
+    async def read[Result](
         self, read: Callable[[SignedChain], Result], *, is_light: bool = False
     ) -> Result:
         """Run `read` on the signed chain: in the throttled thread, or on the event loop if `is_light`. Missing
@@ -230,7 +227,9 @@ class Signing:
                 await lacking.key.fetch(lacking.text)
         raise Unavailable("the remote signer has been asked too often for one answer; try again")
 
-    async def _read_once(self, read: Callable[[SignedChain], Result], *, is_light: bool) -> Result:
+    async def _read_once[Result](
+        self, read: Callable[[SignedChain], Result], *, is_light: bool
+    ) -> Result:
         if is_light:
             return read(SignedChain(self._genesis, self._store, self._machine.role))
         async with self._throttle.turn():

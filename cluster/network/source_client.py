@@ -5,8 +5,6 @@ followed, and nothing is inflated. HTTP_PROXY and HTTPS_PROXY count, except for 
 A source gets only the login or the token that its URL names, and no error repeats a secret of that URL.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import ssl
@@ -14,7 +12,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from http import HTTPStatus
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 from urllib.parse import SplitResult, urlsplit
 from urllib.request import proxy_bypass
 
@@ -45,7 +43,6 @@ _ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
 TEXT_CHARACTERS_MAX: Final = 300
 """Characters of a source's message that are passed on."""
 
-Result = TypeVar("Result")
 
 TOKEN_BYTES_MAX: Final = 2**14
 """No server takes a longer URL."""
@@ -73,7 +70,7 @@ class Reply(msgspec.Struct):
     result: msgspec.Raw = msgspec.Raw(b"null")
     error: _Error | None = None
 
-    def value(self, kind: type[Result]) -> Result:
+    def value[Result](self, kind: type[Result]) -> Result:
         """Decode the result as `kind`. Raises RpcError for an error response, and Unavailable for another type."""
         if self.error is not None:
             text = printable(self.error.message)
@@ -110,7 +107,7 @@ class SourceClient:
         self._session: aiohttp.ClientSession | None = None
         self._socket: aiohttp.ClientWebSocketResponse | None = None
 
-    async def call(
+    async def call[Result](
         self,
         kind: type[Result],
         method: str,
@@ -123,13 +120,17 @@ class SourceClient:
         answer = await self._send(encode_call(method, params), 0, path, bytes_max)
         return self._reply(answer).value(kind)
 
-    async def find(self, kind: type[Result], method: str, *params: object) -> Result | None:
+    async def find[Result](
+        self, kind: type[Result], method: str, *params: object
+    ) -> Result | None:
         """Call `method` like `call`, but return None if the result is null. Raises RpcError, too."""
         reply = self._reply(await self._send(encode_call(method, params), 0))
         is_null = reply.error is None and bytes(reply.result) == b"null"
         return None if is_null else reply.value(kind)
 
-    async def poll(self, kind: type[Result], wait_ms: int, method: str, *params: object) -> Result:
+    async def poll[Result](
+        self, kind: type[Result], wait_ms: int, method: str, *params: object
+    ) -> Result:
         """Long-poll `method`, allowing `wait_ms` of extra time, over the WebSocket if the URL names one. Only one
         call may run at a time."""
         request = encode_call(method, params)
@@ -308,7 +309,7 @@ async def _refuse_redirects(
     return response
 
 
-def _decode(text: bytes, kind: type[Result]) -> Result:
+def _decode[Result](text: bytes, kind: type[Result]) -> Result:
     try:
         return read_typed_json(text, kind, _ANSWER_LIMITS)
     except MALFORMED as error:

@@ -6,8 +6,6 @@ needs no reading, because Linux makes it part of the affinity.
 `CoreMeter` measures how many cores this process uses, and how many more are idle.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import re
@@ -62,7 +60,7 @@ def quotas(process: Path = _OWN_PROCESS) -> list[Quota]:
     """Return the CPU quotas of the cgroups of `process`, and of their ancestors."""
     try:
         folders = list(_cgroup_folders(process))
-    except (OSError, ValueError):  # a system without cgroups, or a sandbox that imitates them
+    except OSError, ValueError:  # a system without cgroups, or a sandbox that imitates them
         return []
     return [Quota(cores, folder) for folder in folders if (cores := _quota(folder))]
 
@@ -101,7 +99,7 @@ def _quota(folder: Path) -> float | None:
         try:
             numbers = [word for name in names for word in (folder / name).read_text().split()]
             quota_us, period_us = map(int, numbers)
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
         if quota_us > 0 and period_us > 0:
             return quota_us / period_us

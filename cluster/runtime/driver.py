@@ -8,15 +8,13 @@ only stepped on the event loop. A short job or a quick write runs there, too, if
 first: waking the thread, and passing the interpreter's lock to and fro, would cost more than the work.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import time
 from collections.abc import Callable
 from concurrent.futures import Executor
 from functools import partial
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from cluster.runtime.logs import REPORT_BUG
 from quarkparsec.errors import Corrupt, ExecutionFault, Rejected, Unavailable
@@ -35,7 +33,6 @@ from quarkparsec.primitives.store import Store, WriteBatch
 
 log = logging.getLogger("driver")
 
-Result = TypeVar("Result")
 
 _UNINTERRUPTED: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """A clock that counts suspensions. Only Linux has CLOCK_BOOTTIME; elsewhere, CLOCK_MONOTONIC may count them, too."""
@@ -137,7 +134,7 @@ class Driver:
         self._stepped()
         return True
 
-    def do(self, work: Callable[[], Result], then: Callable[[Result], None]) -> None:
+    def do[Result](self, work: Callable[[], Result], then: Callable[[Result], None]) -> None:
         """Queue `work` for the machine's thread, then call `then` with its result on the event loop.
 
         If `work` fails, the machine stops.
@@ -195,7 +192,7 @@ class Driver:
         self._store.write(effect.batch, sync=effect.sync)
         return Persisted(effect.token)
 
-    def _work(self, work: Callable[[], Result], then: Callable[[Result], None]) -> None:
+    def _work[Result](self, work: Callable[[], Result], then: Callable[[Result], None]) -> None:
         """Do `work` in the thread, unless earlier work has failed: no write may follow one that is missing.
 
         The result goes straight to the event loop. A future of asyncio in between would cost another iteration.
@@ -210,7 +207,7 @@ class Driver:
         else:
             self._loop.call_soon_threadsafe(self._done, then, result)
 
-    def _done(self, then: Callable[[Result], None], result: Result) -> None:
+    def _done[Result](self, then: Callable[[Result], None], result: Result) -> None:
         self._queued -= 1
         then(result)
 

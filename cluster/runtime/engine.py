@@ -4,8 +4,6 @@ The cache is code that the node runs. So it is only used in a folder that belong
 else can write. Without such a folder, each process compiles for itself.
 """
 
-from __future__ import annotations
-
 import fcntl
 import hashlib
 import inspect
@@ -70,7 +68,6 @@ _LIBRARIES: Final = (
     _Library(
         "mclbn256", "mclbn256", "runners.evm.precompiles.alt_bn128", "arithmetic on alt_bn128", 160
     ),
-    _Library("coincurve", "coincurve", "crypto.secp256k1", "checking signatures", 60),
     _Library(
         "btclib-secp256k1", "btclib_secp256k1", "crypto.secp256k1", "checking signatures", 60
     ),

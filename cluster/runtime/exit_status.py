@@ -10,8 +10,6 @@ A process of a cluster prints its reason to standard output, where it writes not
 a pipe, so it arrives even if the disk is full.
 """
 
-from __future__ import annotations
-
 import errno
 import signal
 from pathlib import Path

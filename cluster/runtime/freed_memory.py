@@ -1,7 +1,5 @@
 """Returns freed memory to the system. After large answers or a large genesis file, glibc keeps most of it."""
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import gc

@@ -4,8 +4,6 @@ A caller usually waits for its line, so that a crash loses none. Once a line is 
 are kept in a bounded queue until the disk recovers.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import queue
@@ -55,7 +53,7 @@ class LogWriter(logging.Handler):
             self._start()
         try:
             line = self._encode(record)
-        except (TypeError, ValueError):  # the arguments don't fit the message
+        except TypeError, ValueError:  # the arguments don't fit the message
             self.handleError(record)
             return
         is_prompt, done = self._last_done.is_set(), threading.Event()

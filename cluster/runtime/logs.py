@@ -9,8 +9,6 @@ Each record has one line that isn't indented, and no control characters. So untr
 send escape sequences to a terminal.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 import sys

@@ -6,8 +6,6 @@ polls for that. A parent may also have ended already; the child notices this by 
 as an argument or from the environment.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import os

@@ -1,7 +1,5 @@
 """Runs the tasks of a process together."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Sequence
 from typing import Any

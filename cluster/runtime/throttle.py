@@ -1,7 +1,5 @@
 """Throttles the requests that work in a thread: blocks need the same interpreter."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -5,8 +5,6 @@ cooperate, and a new sandbox takes only milliseconds. Calls only read. If one ha
 caller only notices the delay.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager

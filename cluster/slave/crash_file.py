@@ -3,8 +3,6 @@
 It isn't synced: it only has to outlive the process, and no transaction causes a power cut.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -4,8 +4,6 @@ One write is under way at a time, in a thread, and the next one is only prepared
 behind a disk that hangs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable

@@ -5,8 +5,6 @@ The master of such a chain has all slaves do it before the chain begins, and tak
 (cluster/master/process.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Mapping

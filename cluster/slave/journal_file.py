@@ -3,8 +3,6 @@
 No start depends on this file: if it can't be read or written, the process warns and continues.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

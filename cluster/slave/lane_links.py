@@ -8,8 +8,6 @@ Two slaves may know different versions of the topology. So a slave accepts messa
 and the shard itself checks whether they belong to the current round.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Iterator
 from typing import Final

@@ -6,8 +6,6 @@ When the shard is split, its thread makes the database of the new half, so nothi
 in the pool whose accounts belong to the new half are passed on to it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ The state machine in quarkparsec/replication/moves/arrival.py decides what to do
 results to that machine.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Iterable

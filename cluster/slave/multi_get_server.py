@@ -1,7 +1,5 @@
 """A slave's answers to the multi-gets of gateways (quarkparsec/shard/queries/multi_get.py)."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any, Final
 

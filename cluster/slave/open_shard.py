@@ -4,15 +4,13 @@ A replica answers queries as soon as it has applied the epoch that they ask abou
 answer.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from cluster.disk.checkpoint import split_database
 from cluster.disk.leveldb import LevelDBStore
@@ -32,8 +30,6 @@ from quarkparsec.shard.queries.table import decode_query, encode_response
 from quarkparsec.types import ShardId
 from quarkparsec.wire.queries import QueryRequest, Response
 from quarkparsec.wire.replication import ReplicaState
-
-Result = TypeVar("Result")
 
 _SHARED_S: Final = 0.1
 """The longest time for which queries share one snapshot. A snapshot keeps the database from deleting old rows."""
@@ -131,7 +127,7 @@ class OpenShard(ABC):
             self._users -= 1
             self._user_left.set()
 
-    async def in_thread(self, work: Callable[[], Result]) -> Result:
+    async def in_thread[Result](self, work: Callable[[], Result]) -> Result:
         """Run `work`, which uses the database, in a thread. Raises Unavailable.
 
         A cancelled caller still waits for the thread, because LevelDB mustn't be closed meanwhile.

@@ -3,8 +3,6 @@
 quarkparsec/replication/lifecycle.py decides what to do. This module does it, and reports the results.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

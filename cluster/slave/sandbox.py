@@ -13,8 +13,6 @@ it is the one call that keeps its priority (`shard.calls.fair_queue`). A process
 this sandbox isn't reused, and a call that starves in it has to start over in another to get its priority back.
 """
 
-from __future__ import annotations
-
 import asyncio
 import atexit
 import contextlib

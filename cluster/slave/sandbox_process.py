@@ -12,8 +12,6 @@ A sandbox answers one task after the other. On Linux, its memory is limited: it 
 slave notices.
 """
 
-from __future__ import annotations
-
 import contextlib
 import gc
 import os

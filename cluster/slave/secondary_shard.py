@@ -1,7 +1,5 @@
 """A shard's replica that follows its leader, with its database and its thread. It also answers queries."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

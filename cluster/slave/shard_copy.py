@@ -8,15 +8,13 @@
 Each copy has its own thread and database, and takes one of these steps at a time.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from time import monotonic
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from cluster.disk.leveldb import LevelDBStore
 from cluster.limits import FOLLOW_INTERVAL_MS, SNAPSHOTS_MAX
@@ -50,7 +48,6 @@ CATCHING_UP_MS_MAX: Final = 300_000
 MASTER_TIMEOUT_MS: Final = 30_000
 """How long a copy waits for a leading master. A failover takes a few seconds."""
 
-Response = TypeVar("Response")
 SendRequest = Callable[[Message], Awaitable[Message]]
 """Sends a request to another process. Raises Unavailable."""
 
@@ -258,10 +255,12 @@ class ShardCopy:
                     raise
             await asyncio.sleep(FOLLOW_INTERVAL_MS / 1000)
 
-    async def _query_source(self, query: Message, kind: type[Response]) -> Response:
+    async def _query_source[Response](self, query: Message, kind: type[Response]) -> Response:
         return answer_of("the source", await self._request_source(query), kind, Corrupt)
 
-    async def _in_thread(self, work: Callable[..., Response], *arguments: Any) -> Response:
+    async def _in_thread[Response](
+        self, work: Callable[..., Response], *arguments: Any
+    ) -> Response:
         """Run `work` in the copy's thread. A cancelled caller still waits until it has ended."""
         loop = asyncio.get_running_loop()
         done = loop.run_in_executor(self._thread, lambda: work(*arguments))

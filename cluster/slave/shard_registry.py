@@ -5,8 +5,6 @@ folder is missing later, it was lost. The folder of a shard that comes from a sp
 start.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -6,12 +6,10 @@ everything that was overwritten since. So an unused snapshot is released after a
 over.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from cluster.disk.leveldb import LevelDBReader
 from cluster.limits import COPIED_BLOCKS_BYTES_MAX, COPIED_ROWS_BYTES, SNAPSHOTS_MAX
@@ -33,7 +31,6 @@ from quarkparsec.wire.moves import MoveId
 SNAPSHOT_IDLE_MS: Final = 30_000
 """An unused snapshot is released after this time. While it exists, LevelDB can't delete what was overwritten."""
 
-Response = TypeVar("Response")
 _END: Final = b"\xff"
 """Greater than every key."""
 
@@ -102,7 +99,7 @@ class Snapshots:
         timer = loop.call_later(SNAPSHOT_IDLE_MS / 1000, self.drop, *copy)
         self._snapshots[copy] = _Snapshot(reader, total_bytes, timer)
 
-    async def _in_thread(self, work: Callable[[], Response]) -> Response:
+    async def _in_thread[Response](self, work: Callable[[], Response]) -> Response:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)
 
 

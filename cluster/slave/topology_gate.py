@@ -7,8 +7,6 @@ would otherwise fall silent at every failover, and so cause the next one.
 A slave whose disk fails meanwhile can follow nothing further. It goes offline until the topology is saved.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import deque

@@ -1,7 +1,5 @@
 """Looks for a transaction in all shards of a slave, while they may be split or moved."""
 
-from __future__ import annotations
-
 from collections.abc import AsyncGenerator, Callable, Iterable, Iterator
 from contextlib import aclosing
 from typing import Final
@@ -9,7 +7,7 @@ from typing import Final
 from cluster.slave.leader_shard import LeaderShard
 from cluster.slave.shard_registry import ShardRegistry
 from quarkparsec.errors import Elsewhere, Unavailable
-from quarkparsec.jsonrpc.gateway.search import HOW_FAR, WHERE, SearchKind, Sought
+from quarkparsec.jsonrpc.gateway.search import HOW_FAR, WHERE, SearchKind
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.machine import ShardMachine
 from quarkparsec.shard.transaction_status import find_transaction, status_of
@@ -17,6 +15,7 @@ from quarkparsec.types import Epoch, Hash32, ShardId
 from quarkparsec.wire.queries import (
     FindStatus,
     FindTransaction,
+    FoundStatus,
     FoundTransaction,
     StatusResponse,
     TransactionResponse,
@@ -41,7 +40,7 @@ class TransactionLookup:
         """Find the transaction's status. Raises Elsewhere, Unavailable."""
         return StatusResponse(*await self._search(HOW_FAR, status_of, request))
 
-    async def _search(
+    async def _search[Sought: (FoundTransaction, FoundStatus)](
         self,
         kind: SearchKind[Sought],
         look: Callable[[ShardMachine, BlockStore, Hash32], Sought | None],
@@ -72,9 +71,7 @@ class TransactionLookup:
             raise Elsewhere("shards have moved during the search")
         return found, min(heads, default=epoch), max(heads, default=epoch), version
 
-    async def _ready(
-        self, order: Iterable[ShardId], epoch: Epoch
-    ) -> AsyncGenerator[LeaderShard, None]:
+    async def _ready(self, order: Iterable[ShardId], epoch: Epoch) -> AsyncGenerator[LeaderShard]:
         """Yield the shards in `order`, each once it has applied its blocks up to `epoch`.
 
         If a shard is down, raise Unavailable at the end: the transaction may be there, so it can't be reported as

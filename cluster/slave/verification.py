@@ -5,8 +5,6 @@ header. That takes one core for seconds, and a lot of memory. Heartbeats and the
 The database must be closed meanwhile, because the process opens it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

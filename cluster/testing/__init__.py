@@ -8,8 +8,6 @@
 With pytest, the fixture `quarkparsec_chain` is such a chain. docs/how-to/dev-chain.md has more.
 """
 
-from __future__ import annotations
-
 import gc
 import json
 from collections.abc import Iterator

@@ -1,14 +1,12 @@
 """A development chain and its gateway in a thread of their own, without any file."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import closing, contextmanager
 from pathlib import Path
-from typing import Final, TypeVar
+from typing import Final
 
 import click
 import uvloop
@@ -36,8 +34,6 @@ from quarkparsec.primitives.progress import untracked
 from quarkparsec.types import Recipient
 from quarkparsec.wire import development as wire
 from quarkparsec.wire.envelope import Message
-
-Answer = TypeVar("Answer")
 
 _HERE: Final = "127.0.0.1"
 _GATEWAY: Final = GatewayConfig(
@@ -107,7 +103,7 @@ class ChainThread:
     def _order(self, order: wire.Order) -> int:
         return self._ask(order, wire.CarriedOut).value
 
-    def _ask(self, message: Message, kind: type[Answer]) -> Answer:
+    def _ask[Answer](self, message: Message, kind: type[Answer]) -> Answer:
         async def ask() -> Message:
             return self._service.answer("", message)
 

@@ -19,8 +19,6 @@ Answers to earlier attempts are ignored, and messages without an answer are repe
 Source: PArSEC's agent. That the last participant decides, and for many transactions, is our addition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum, auto
 from typing import Any, ClassVar, Final

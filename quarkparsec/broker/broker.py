@@ -10,8 +10,6 @@ participant fails, the round is aborted, and all shards forget its tickets, lock
 durable, everything is committed. So PArSEC's table of recovery has only two rows here.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Mapping
 from dataclasses import dataclass, field

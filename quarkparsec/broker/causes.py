@@ -1,7 +1,5 @@
 """Why a run didn't count, and why a call took a ticket. Slaves report both as metrics."""
 
-from __future__ import annotations
-
 from enum import Enum, auto
 
 

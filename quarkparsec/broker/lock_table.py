@@ -24,8 +24,6 @@ decision takes no time.
 Sources: PArSEC's runtime locking shard (wound-wait); `judge` is our addition.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ An answer also waits for locks and for jobs, which clients can prolong. So, as i
 few times counts.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from typing import Final
 

@@ -14,8 +14,6 @@ that it is durable. A range belongs to one broker and one term: a master whose t
 Source: PArSEC's ticket machine, whose brokers get blocks of 1,000 numbers each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -29,8 +29,6 @@ the new state if it changes. Refusals are in lower case:
 Source: PArSEC's runtime locking shard, with the commands made repeatable.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import Enum, auto
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Decodes many signed transactions in one call of a kernel (`usual_transactions`), without the interpreter's lock."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from msgspec import msgpack

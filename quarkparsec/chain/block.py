@@ -19,8 +19,6 @@ A root block also has its rules, and the changes of rules that are still to come
 `commitments` decides what a root header commits to.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache

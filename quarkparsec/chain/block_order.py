@@ -15,20 +15,16 @@ doesn't have to.
 A block of data format 5 (`rules`) has no outlines. It lists all transactions of one shard after the other.
 """
 
-from __future__ import annotations
-
 import struct
 from bisect import bisect_right
 from collections.abc import Iterator, Mapping, Sequence
 from operator import attrgetter
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.chain.serial_order import SerialOrder
 from quarkparsec.errors import InvalidInput
 from quarkparsec.types import Lane, ShardId
-
-T = TypeVar("T")
 
 _STRETCH: Final = struct.Struct(">BIQIIQ")
 """One record of an outline, for a lane or a leg: lane, position, ticket, transactions, logs, gas."""
@@ -110,7 +106,7 @@ class BlockOrder:
         run = self.runs[bisect_right(self.runs, index, key=_first_index) - 1]
         return run.shard_id, index - run.shift.transactions
 
-    def merge(self, by_shard: Mapping[ShardId, Sequence[T]]) -> list[T]:
+    def merge[T](self, by_shard: Mapping[ShardId, Sequence[T]]) -> list[T]:
         """Interleave the lists in `by_shard`, which have one item per transaction, into the order of the block."""
         return [
             by_shard[run.shard_id][position] for run in self.runs for position in run.positions

@@ -8,8 +8,6 @@ No two pairs (C, k) have the same id. So a signature is valid on only one networ
 id has no such networks, and its id stands for no key, even if it looks like that of a pair.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.errors import InvalidInput

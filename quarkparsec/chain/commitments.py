@@ -18,8 +18,6 @@ In a block in execution order, the *roots of transactions and receipts* are Ethe
 (`trie.lists`). In earlier blocks, they are the roots of the lists of the participants' roots.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from typing import Any, Final, NamedTuple

@@ -11,8 +11,6 @@ Under the rule `children_at_home`, the contracts that any other call creates are
 its own address, as a user does. That needs no state, and holds wherever the call runs.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Sequence
 from itertools import chain

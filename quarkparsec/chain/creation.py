@@ -13,8 +13,6 @@ may have any key, and the load is even if the keys are. QuarkChain has three way
   bytes count: the provider's network.
 """
 
-from __future__ import annotations
-
 from ipaddress import IPv6Address, ip_address
 from typing import Final, Literal
 

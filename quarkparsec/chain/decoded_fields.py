@@ -4,8 +4,6 @@ A message has the transaction's bytes and its sender anyway. `DecodedFields` add
 cluster trust each other, so nothing is checked again.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.transaction import Authorization, Transaction, decode_transaction

@@ -1,7 +1,5 @@
 """Encodes a transaction of any of Ethereum's types (EIP-2718), with a signature or a placeholder for one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from quarkparsec.chain.signer import Unsigned

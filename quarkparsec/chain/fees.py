@@ -12,8 +12,6 @@ The base fee is burned, and the *tip*, which is the rest of the price, goes to t
 `collect_base_fee`, nothing is burned: the base fee is added to the tips, and is reported and credited with them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sized
 from typing import Final, Protocol
 

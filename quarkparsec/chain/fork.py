@@ -6,8 +6,6 @@ row that says how it differs from the one before, and the code of its new featur
 Blocks have the same format in all forks: headers have Prague's 21 fields.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final, Literal, NamedTuple
 

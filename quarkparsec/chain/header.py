@@ -6,8 +6,6 @@ meaning here and are constant: there are no ommers, no proof of work, no withdra
 block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from functools import cached_property

@@ -5,8 +5,6 @@ The shard key is there because a contract needn't live at its home. Nobody can f
 signature. So on every other chain, it belongs to an account without money.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.types import Address, Recipient, ShardKey, home_key

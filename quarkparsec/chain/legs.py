@@ -17,8 +17,6 @@ rules. A block with none of them has empty extra data. Under a producer, the hea
 (`block`).
 """
 
-from __future__ import annotations
-
 import re
 from enum import IntEnum
 from functools import cached_property
@@ -355,7 +353,7 @@ def _decode_tickets_fast(encoded: bytes) -> tuple[TicketLeg, ...] | None:
                 if isinstance(leg, ExecutionLeg)
                 else leg._replace(returned=read)
             )
-    except (InvalidInput, ValueError):
+    except InvalidInput, ValueError:
         return None
     return tuple(legs)
 

@@ -8,8 +8,6 @@ The members and the admins of roles aren't merged like that, because nobody woul
 of those withdraws the later ones.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

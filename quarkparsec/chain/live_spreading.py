@@ -11,8 +11,6 @@ the summary of the contract's shard, it is the progress after the block. No shar
 whatever brings a node to a root block also brings it to the right step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container
 from enum import IntEnum
 from typing import Final, NamedTuple

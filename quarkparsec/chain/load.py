@@ -15,8 +15,6 @@ load of such a *pause* is the lower of those before and after it, and raises the
 Every root header records all this in its extra data, so the next base fee follows from that header alone.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Mapping
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """A kernel that encodes the logs of a block's receipts, and computes their bloom filters (`log`)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.buffers import RLP_LIST, Buffer, Unpacker

@@ -4,8 +4,6 @@ A *revision* is a change of rules that comes with a release. It isn't scheduled:
 than its parent. On a chain with members, however, it is a change like any other, and needs their approval.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 ONLY_GAS_DECIDES: Final = 1

@@ -15,8 +15,6 @@ there. Two pairs of contract and holder with the same 16 bytes could be found wi
 no use, because the slots depend on the whole seed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """The RLP encoding of the values of rules. The type of a rule's default decides how its value is encoded."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, Final, NamedTuple
 

@@ -12,8 +12,6 @@ To add a rule, list it in `_LATER_RULES`, and give `ChainRules` and `RuleChange`
 no position in their tuples, and is encoded by its name. docs/contributing.md has all steps.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 from typing import Any, Final, NamedTuple
@@ -480,7 +478,12 @@ _DEFAULTS: Final[dict[type, dict[str, Any]]] = {
     for kind in (ChainRules, RuleChange)
 }
 
-_CHANGE_KINDS: Final = {"next_revision": 0, "expires": 0, "signatures": b"", "approval": b""}
+_CHANGE_KINDS: Final[dict[str, Any]] = {
+    "next_revision": 0,
+    "expires": 0,
+    "signatures": b"",
+    "approval": b"",
+}
 _KINDS: Final = _DEFAULTS[ChainRules] | _CHANGE_KINDS
 """A value of the right kind for each field that is encoded with a name."""
 

@@ -11,8 +11,6 @@ first; but a shard uses each position only once. So a transaction is identified 
 together.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from functools import cached_property
 from itertools import accumulate

@@ -16,8 +16,6 @@ The chain is named by the hash of its genesis file. The demand is the only field
 cover.
 """
 
-from __future__ import annotations
-
 import struct
 from collections.abc import Callable
 from hashlib import sha256

@@ -5,8 +5,6 @@ ordinary transaction (type 2) leaves them to the cluster, or has a chain id that
 describes the formats and the rules.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.chain.transaction import DYNAMIC_FEE, NATIVE, SET_CODE, AccessList, Transaction

@@ -25,8 +25,6 @@ Malformed bytes are InvalidInput. Well-formed transactions that break a rule are
 has the same rule, because wallets look for them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 

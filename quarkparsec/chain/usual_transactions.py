@@ -5,8 +5,6 @@ so small that they can break no rule about their sizes. The kernel refuses nothi
 is left to `transaction.decode_transaction`, which has the rules and their messages.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.transaction import DYNAMIC_FEE, LEGACY

@@ -4,8 +4,6 @@ A block has thousands of transactions, receipts and logs. Each function here is 
 a line of Python for each item. The results are those of `rlp`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import lru_cache
 from operator import add
@@ -27,7 +25,7 @@ def strings(values: Sequence[bytes]) -> list[bytes]:
     sizes = list(map(len, values))
     if 1 in sizes:  # such a string may be its own encoding
         return list(map(rlp.encode_bytes, values))
-    return list(map(add, map(_string_prefix, sizes), values))
+    return list(map(add, map(_string_prefix, sizes), values, strict=True))
 
 
 def scalars(values: Sequence[int]) -> list[bytes]:
@@ -38,4 +36,4 @@ def scalars(values: Sequence[int]) -> list[bytes]:
 def lists(*columns: Iterable[bytes]) -> list[bytes]:
     """Return the RLP of one list per row: the nth list has the nth item of every column, which is already encoded."""
     payloads = list(map(b"".join, zip(*columns, strict=False)))
-    return list(map(add, map(_list_prefix, map(len, payloads)), payloads))
+    return list(map(add, map(_list_prefix, map(len, payloads)), payloads, strict=True))

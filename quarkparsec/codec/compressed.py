@@ -1,7 +1,5 @@
 """Decompresses gzip data in bounded memory."""
 
-from __future__ import annotations
-
 import zlib
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Durations as Go writes them, and so as geth's options and tracers take them: 300ms, 5s, 1h30m."""
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -3,8 +3,6 @@
 Parsed values take several times the memory of their text. The text must be well-formed, and in UTF-8.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from mmap import mmap
@@ -15,7 +13,7 @@ from quarkparsec.errors import InvalidInput
 PART_BYTES: Final = 2**20
 """A part has at most this size, unless it is one field that isn't an object."""
 
-# The groups are atomic. Possessive ones end at a wrong position before Python 3.11.5.
+# The groups are atomic, so that a mismatch never backtracks.
 _STRING: Final = rb'"(?>[^"\\]*+(?:\\.[^"\\]*+)*)"'
 _FLAT: Final = rb'\{(?>(?:[^"{}]++|%b)*)\}' % _STRING
 _NESTED: Final = rb'\{(?>(?:[^"{}]++|%b|%b)*)\}' % (_STRING, _FLAT)

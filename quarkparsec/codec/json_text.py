@@ -4,14 +4,12 @@ The limits are checked on the bytes, before a parser sees them. Parsers recurse 
 the stack. And they take up to a hundred bytes for a value, so a long list of small ones would fill the memory.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from decimal import Decimal
 from functools import lru_cache
 from itertools import accumulate
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import msgspec
 import orjson
@@ -32,8 +30,6 @@ _QUICK_LEVELS: Final = 8
 _NOT_STRUCTURE: Final = bytes(set(range(256)) - set(b'[]{},"'))
 _AS_BRACKETS: Final = bytes.maketrans(b"{}", b"[]")
 _AS_STEPS: Final = bytes.maketrans(b"[]", b"\x01\xff")
-
-Value = TypeVar("Value")
 
 
 class JsonLimits(NamedTuple):
@@ -88,7 +84,7 @@ def read_json(text: bytes, limits: JsonLimits = USUAL_LIMITS) -> Any:
     return orjson.loads(text)
 
 
-def read_typed_json(
+def read_typed_json[Value](
     text: bytes, kind: type[Value], limits: JsonLimits = USUAL_LIMITS, *, strict: bool = True
 ) -> Value:
     """Parse `text` into a value of the type `kind`. Raises one of `errors.MALFORMED`."""

@@ -1,7 +1,5 @@
 """Numbers with their nouns, for messages."""
 
-from __future__ import annotations
-
 
 def counted(count: int, noun: str) -> str:
     """Format `count` with `noun` in the singular or plural, such as "1 member" or "2 members"."""

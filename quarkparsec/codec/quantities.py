@@ -5,8 +5,6 @@ number of digits. Python's own `int(text, 16)` and `bytes.fromhex` also accept s
 digits of other scripts. A server must not.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

@@ -4,8 +4,6 @@ Solidity encodes the reason as a call of a function that doesn't exist: `Error(s
 and `Panic(uint256)` for the compiler's own checks.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 _ERROR: Final = bytes.fromhex("08c379a0")

@@ -6,14 +6,12 @@ single byte below 0x80, the long form for a short length, a length with leading 
 the deepest list of any transaction is at level four.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
-from typing import Final, Union
+from typing import Final
 
 from quarkparsec.errors import InvalidInput
 
-Item = Union[bytes, list["Item"]]
+Item = bytes | list["Item"]
 
 DEPTH_MAX: Final = 16
 """Levels of nested lists: four times as many as a transaction needs, and far from filling Python's stack."""

@@ -1,7 +1,5 @@
 """Text files as editors save them: in UTF-8 or UTF-16, with or without a byte order mark, and with any line ends."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import Final

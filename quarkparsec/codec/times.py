@@ -1,7 +1,5 @@
 """Times in UTC as RFC 3339 writes them, in whole seconds: 2027-01-31T12:00:00Z."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_right
 from calendar import timegm

@@ -1,7 +1,5 @@
 """The checksum of an address, which is in the case of its letters (EIP-55)."""
 
-from __future__ import annotations
-
 from quarkparsec.crypto.keccak import keccak
 
 

@@ -7,8 +7,6 @@ PyJWT isn't used here: it refuses some secrets that these functions have promise
 every command.
 """
 
-from __future__ import annotations
-
 import hmac
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from typing import Any, Final

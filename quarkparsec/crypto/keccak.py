@@ -1,7 +1,5 @@
 """Keccak-256, Ethereum's hash, from safe-pysha3 where that can be loaded, else from the slower pycryptodome."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

@@ -3,8 +3,6 @@
 This is only for the well-known test mnemonic of development chains, whose keys are public.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from typing import Final

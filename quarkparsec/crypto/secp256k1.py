@@ -4,9 +4,6 @@ Both give the same bytes. A public key is x ‖ y, and a signature is r ‖ s �
 and s are above 0 and below the curve's order, and that the parity is 0 or 1.
 """
 
-from __future__ import annotations
-
-import sys
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache, partial
@@ -29,20 +26,10 @@ class RecoveryFunctions(NamedTuple):
 
 _UNCOMPRESSED: Final = 2
 """The flag SECP256K1_EC_UNCOMPRESSED."""
-_HAS_COINCURVE: Final = sys.version_info < (3, 14)
-"""Whether coincurve has wheels for this Python. btclib-secp256k1 binds the same C functions."""
 
-with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _library:
-    if _HAS_COINCURVE:
-        from coincurve import GLOBAL_CONTEXT
-        from coincurve._libsecp256k1 import ffi, lib
-
-        _context = GLOBAL_CONTEXT.ctx
-    else:
-        from btclib_secp256k1 import ffi, lib
-        from btclib_secp256k1.context import ctx
-
-        _context = ctx
+with OptionalLibrary("btclib_secp256k1") as _library:
+    from btclib_secp256k1 import ffi, lib
+    from btclib_secp256k1.context import ctx as _context
 
     _SIGNATURE, _POINT, _BYTES = map(
         ffi.typeof,
@@ -91,7 +78,7 @@ with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _
 
     def recover_public_key(message_hash: bytes, signature: bytes) -> bytes | None:
         """Return the public key that made `signature` of `message_hash`, or None if no key can have made it."""
-        # The library is called directly, because the bindings' wrappers are slow. It relies on these sizes.
+        # The library is called directly, because the binding's wrappers are slow. It relies on these sizes.
         if len(message_hash) != 32 or len(signature) != 65 or signature[64] > 3:
             return None
         context, parsed, point = _context, ffi.new(_SIGNATURE), ffi.new(_POINT)
@@ -104,7 +91,7 @@ with OptionalLibrary("coincurve" if _HAS_COINCURVE else "btclib_secp256k1") as _
             return None
         return _coordinates(point)
 
-    # Call each function once, so that the fallback takes over if coincurve's private binding has lost a name.
+    # Call each function once, so that the fallback takes over if the binding has lost a name.
     public_key_of(b"\x01" * 32)
     recover_public_key(bytes(32), signer_of(b"\x01" * 32)(bytes(32)))
 

@@ -4,8 +4,6 @@ A signature needs 0 < r < n, 0 < s ≤ n/2 (EIP-2), and parity 0 or 1. Anything 
 transaction has only one signature and one hash.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.crypto.keccak import keccak

@@ -5,8 +5,6 @@ that block. The stored state and its root don't change: the next block includes 
 (`chain.legs`), so an audit can replay the chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import msgspec

@@ -8,8 +8,6 @@ of rules don't advance the time.
 `clock_ms` is always the wall clock. If a method raises Rejected, nothing has changed.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Iterable, Sequence
 from typing import Final, Protocol

@@ -3,8 +3,6 @@
 Both call an address without code. The selector gives the types of the arguments, and a leading string is a format.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import cache

@@ -1,7 +1,5 @@
 """Opens a development chain on copies of its databases, without a listener: for exports, and dry runs of reorgs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final, NamedTuple
 

@@ -8,8 +8,6 @@ all databases have. Garbage collection can't be undone, so the blocks of a split
 on any other chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, Protocol
 

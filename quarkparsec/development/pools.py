@@ -1,7 +1,5 @@
 """The txpools of all shards, and the order in which a block takes their transactions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from heapq import heapify, heappop, heapreplace
 from typing import Final

@@ -4,8 +4,6 @@ The epoch after the head stands for the pending block, whose writes overlay the 
 own thread, without a sandbox: gas and a timer limit them, and untrusted clients can't reach such a chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 
@@ -25,7 +23,7 @@ from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
 from quarkparsec.shard.index.searching import search
 from quarkparsec.shard.index.steps import finish
 from quarkparsec.shard.queries.activity import SumBalances
-from quarkparsec.shard.queries.query import KeyQuery, Query, Result
+from quarkparsec.shard.queries.query import KeyQuery, Query
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.shard.queries.table import decode_query, encode_response
 from quarkparsec.shard.transaction_status import find_transaction, furthest, settled_status
@@ -61,7 +59,7 @@ class Reading:
             return queries.Response(self._query(clock_ms, shard_id, decode_query(message.query)))
         pending = self._pending(clock_ms, message.environment.epoch)
 
-        def ask(query: Query[Any, Result], /) -> Result:
+        def ask[Result](query: Query[Any, Result], /) -> Result:
             if not isinstance(key := query.place, int):
                 raise InvariantBroken("only a gateway knows where an account lives")
             return query.read(
@@ -95,7 +93,8 @@ class Reading:
         """Return the latest state in the format of `anvil_dumpState`."""
         chain = self._chain
         return dump_state(
-            chain.head.header, map(Overlay, chain.databases.stores, chain.amended_rows)
+            chain.head.header,
+            map(Overlay, chain.databases.stores, chain.amended_rows, strict=False),
         )
 
     def _query(self, clock_ms: int, shard_id: ShardId, query: Query[Any, Any]) -> bytes:

@@ -4,8 +4,6 @@ A snapshot holds a block number and the txpools' contents. The state comes from 
 (`state/rewinding.py`).
 """
 
-from __future__ import annotations
-
 import msgspec
 from msgspec import Struct
 from msgspec.structs import asdict, replace

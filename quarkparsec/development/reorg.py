@@ -8,8 +8,6 @@ Only execution shows whether the new transactions are valid. So they run on a sc
 a rejected reorg changes nothing.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import groupby
 from operator import attrgetter

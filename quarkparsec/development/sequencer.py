@@ -5,8 +5,6 @@ target, and borrows directly from the other shards' drafts. Nothing else runs me
 second run for missing accounts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final, NamedTuple
 

@@ -3,8 +3,6 @@
 anvil only accepts a block number together with its block. So the number and the time are in an extra field, `head`.
 """
 
-from __future__ import annotations
-
 import gzip
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any

@@ -1,9 +1,7 @@
 """Reads the transactions and receipts of a block from its shards, in the order in which clients see them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from quarkparsec.chain.block import BodyEntry, RootBlock
 from quarkparsec.chain.receipt import Receipt
@@ -12,8 +10,6 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.shard.queries.blocks import ReadEntries, ReadReceipts
 from quarkparsec.shard.queries.query import Query
 from quarkparsec.types import Epoch, ShardId
-
-T = TypeVar("T")
 
 
 async def read_entries(node: Node, block: RootBlock) -> list[BodyEntry]:
@@ -26,7 +22,7 @@ async def read_receipts(node: Node, block: RootBlock) -> list[Receipt]:
     return await _read(node, block, ReadReceipts)
 
 
-async def _read(
+async def _read[T](
     node: Node, block: RootBlock, query: Callable[[ShardId, Epoch], Query[Any, Sequence[T]]]
 ) -> list[T]:
     shards = block.order.shards

@@ -1,7 +1,5 @@
 """The errors with which a call or a simulation fails at a `Node`. `rpc_error` converts them for clients."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.errors import Rejected

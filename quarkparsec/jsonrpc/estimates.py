@@ -1,7 +1,5 @@
 """Estimates for requests that leave the price open. runners/evm/estimate.py has the rule."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
 

@@ -7,8 +7,6 @@ or TIP_MIN if no block was crowded. The averages come from the summaries in root
 read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

@@ -10,8 +10,6 @@ Transactions for other chain ids are refused here, even if they are for another 
 confuses its networks gets an error.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from typing import Any, Final
@@ -28,7 +26,7 @@ from quarkparsec.jsonrpc.node import (
 )
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.queries.accounts import AccountInfo, ReadAccount
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.state.account import Account
 from quarkparsec.types import (
     RECIPIENT_BYTES,
@@ -71,10 +69,10 @@ class KeyNode:
         """Delegate to the cluster whatever doesn't depend on the key: blocks, receipts, logs, filters."""
         return getattr(self._cluster, name)
 
-    async def request(self, query: Query[Any, Result]) -> Result:
+    async def request[Result](self, query: Query[Any, Result]) -> Result:
         return await self._cluster.request(query.under(self._key))
 
-    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+    async def request_all[Result](self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         return await self._cluster.request_all([query.under(self._key) for query in queries])
 
     async def submit(self, raws: Sequence[bytes]) -> Sequence[Acknowledged | QuarkparsecError]:

@@ -1,7 +1,5 @@
 """The limits on what clients may ask for, each with its reason."""
 
-from __future__ import annotations
-
 from typing import Final
 
 SMALL_RESPONSE_BYTES_MAX: Final = 2**16

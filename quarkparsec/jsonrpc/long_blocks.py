@@ -4,8 +4,6 @@ The shards' blocks are read in pages and merged in the order of the block. So a 
 and one transaction with all its logs, however long the block is.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
 from functools import partial

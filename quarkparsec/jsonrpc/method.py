@@ -4,8 +4,6 @@ Each file in methods/ declares its methods in a table. The server, the documenta
 tables.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AbstractAsyncContextManager
 from enum import IntEnum

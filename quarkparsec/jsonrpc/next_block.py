@@ -5,8 +5,6 @@ Its time is a guess. On other chains it has no transactions, because only the sh
 their pools. This is the block that the tag `pending` names.
 """
 
-from __future__ import annotations
-
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.fork import FEATURES
 from quarkparsec.chain.rules import ChainRules, RuleChange

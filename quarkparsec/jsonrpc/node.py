@@ -18,11 +18,9 @@ An implementation must keep these rules:
   other exception is a bug, and the client gets "internal error".
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Hashable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager
-from typing import Any, NamedTuple, Protocol, TypeVar
+from typing import Any, NamedTuple, Protocol
 
 from msgspec import Struct
 
@@ -39,7 +37,7 @@ from quarkparsec.root.epoch_plan import EpochPlan
 from quarkparsec.runners.call_message import CallMessage
 from quarkparsec.shard.queries.accounts import AccountInfo
 from quarkparsec.shard.queries.blocks import MinedTransaction
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.state.account import Account
 from quarkparsec.types import (
     Address,
@@ -63,8 +61,6 @@ from quarkparsec.wire.overrides import Overrides
 from quarkparsec.wire.queries import SearchQuery, StoredFilter, Submission, WriteFilter
 from quarkparsec.wire.simulation import SimulatedBlock
 from quarkparsec.wire.traces import Trace, TraceOptions
-
-Made = TypeVar("Made")
 
 # --- requests and answers
 
@@ -337,17 +333,17 @@ class Node(Protocol):
     async def load_report(self) -> LoadReport:
         """Return the leading master's report on the last minute. If it gives none, the report says why."""
 
-    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
+    async def render_view[Made](self, items: int, view: Callable[[], Made]) -> Made:
         """Call `view`, which renders `items` transactions and logs. A large one runs where it doesn't block other
         requests.
         """
 
     # --- shards
 
-    async def request(self, query: Query[Any, Result]) -> Result:
+    async def request[Result](self, query: Query[Any, Result]) -> Result:
         """Send `query` to the shard that can answer it, and return the result."""
 
-    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+    async def request_all[Result](self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         """Send `queries` concurrently, and return their results in order."""
 
     async def address(self, recipient: Recipient) -> Address:
@@ -403,7 +399,9 @@ class Node(Protocol):
         first poll.
         """
 
-    async def search(self, searches: Sequence[SearchQuery], kind: type[Made]) -> Sequence[Made]:
+    async def search[Made](
+        self, searches: Sequence[SearchQuery], kind: type[Made]
+    ) -> Sequence[Made]:
         """Let several shards search at once. Returns a page of each. Raises Unavailable, PrunedHistory."""
 
     def clock_ms(self) -> int:
@@ -426,7 +424,7 @@ class Node(Protocol):
         """Return the next nonce of `recipient`, at home or under `key`, after its transactions in the txpool. On a
         follower, the source's txpool counts, too."""
 
-    async def shared(
+    async def shared[Made](
         self,
         name: Hashable,
         make: Callable[[], Awaitable[Made]],

@@ -5,8 +5,6 @@ part, and otherwise 503 with the reason. A follower must also have a source, and
 able to make it fail. So a transaction that starves is only a warning, unless no blocks come either.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.codec.quantities import data

@@ -6,8 +6,6 @@ printable ASCII, no header twice, and none that changes how the request is read.
 isn't plain is left to the general server, so the two can't disagree about where a request ends (RFC 9112, 11.2).
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final, NamedTuple
 

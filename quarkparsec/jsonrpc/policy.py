@@ -17,8 +17,6 @@ unless it is this server itself, which serves the live page.
 Requests are never decompressed, and the size of a body is checked before it is read.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network, ip_address, ip_network

@@ -8,8 +8,6 @@ proved the same way (`state/visibility.py`). The slots of a spread contract are 
 (`state/spreading.py`).
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final, NamedTuple, Self
 

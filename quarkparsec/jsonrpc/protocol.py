@@ -9,10 +9,8 @@ a string or null), which is returned unchanged. A request without an `id` is a n
 answer. Anything else is an invalid request.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
-from typing import Any, Final, NamedTuple, Union
+from typing import Any, Final, NamedTuple
 
 from msgspec import Struct
 
@@ -26,7 +24,7 @@ from quarkparsec.jsonrpc.limits import (
 from quarkparsec.jsonrpc.rpc_error import INVALID_REQUEST, PARSE_ERROR, UNAVAILABLE, RpcError
 from quarkparsec.jsonrpc.streams import Reply, Stream, joined
 
-Id = Union[int, float, str, None]
+Id = int | float | str | None
 
 _LIMITS: Final = JsonLimits(RPC_BODY_BYTES_MAX, RPC_PUNCTUATION_MAX, RPC_DEPTH_MAX)
 _NOT_SEPARATORS: Final = bytes(set(range(256)) - set(b",[{"))

@@ -18,8 +18,6 @@ Request bodies count, too, because a client may send one slowly.
 arrives.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, MutableSequence
 from typing import Final, Self
 

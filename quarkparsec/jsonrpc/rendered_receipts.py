@@ -3,8 +3,6 @@
 A single gateway couldn't render as many receipts as a large cluster makes.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock

@@ -15,8 +15,6 @@ Libraries check codes or messages, so both are geth's wherever geth has the same
 eth_simulateV1 has codes of its own, from -38010 to -38026 (shard/calls/simulation.py).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.codec.quantities import data, quantity

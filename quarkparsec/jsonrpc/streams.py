@@ -4,8 +4,6 @@ A stream does no work and holds no memory until its first piece is wanted. A pie
 work goes on. If a piece fails, a part of the answer has left already, so the server can only close the connection.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 
 from quarkparsec.codec.json_text import to_json

@@ -4,8 +4,6 @@ The claims, the permissions and the error are Besu's. A permission is `*:*`, a n
 method such as `net:version`. Signatures are checked elsewhere (cluster/access/tokens.py).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Final, NamedTuple

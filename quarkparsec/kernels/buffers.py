@@ -3,8 +3,6 @@
 Lists go in and out as MessagePack, which msgspec converts quickly. So no kernel touches an object of Python.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.subset import Bytes, Record, hash_into, rest

@@ -1,7 +1,5 @@
 """Translates kernels into LLVM IR. Whatever isn't in the `subset` raises SyntaxError, which names its line."""
 
-from __future__ import annotations
-
 import ast
 import textwrap
 from collections.abc import Callable, Iterable, Sequence

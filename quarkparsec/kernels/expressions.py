@@ -4,8 +4,6 @@ A function in machine code returns three numbers: a fault, or else 0, and the tw
 for a fault and passes it on, as Python passes an exception on.
 """
 
-from __future__ import annotations
-
 import ast
 import builtins
 import operator

@@ -1,7 +1,5 @@
 """Keccak-256 as LLVM IR, for the EVM's machine and for `subset.hash_into`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import reduce
 from operator import xor

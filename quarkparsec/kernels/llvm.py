@@ -4,8 +4,6 @@ machine where llvmlite is missing or can't be loaded.
 The machine code is for this very processor. `cluster.runtime.engine` keeps it between starts.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from typing import Any, Final

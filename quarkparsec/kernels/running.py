@@ -6,8 +6,6 @@
 That calls machine code if the process has loaded some with `use_machine_code`, and otherwise the method itself.
 """
 
-from __future__ import annotations
-
 import ctypes
 import mmap
 import sys
@@ -15,7 +13,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from types import FunctionType, ModuleType, NoneType
-from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar, get_type_hints
+from typing import Any, Final, NamedTuple, Protocol, get_type_hints
 
 from msgspec import msgpack
 
@@ -30,8 +28,6 @@ POOLED_CAPACITY_BYTES: Final = 2**23
 """The room that a kernel's last field always has. An instance with more is only made for one batch."""
 
 _PACKAGE: Final = "quarkparsec."
-
-_Kernel = TypeVar("_Kernel", bound=Record)
 
 
 class MachineCode(Protocol):
@@ -69,7 +65,7 @@ def has_machine_code(kernel: type[Record]) -> bool:
     return kernel in _linked
 
 
-def new_instance(kernel: type[_Kernel], room: int = 0) -> _Kernel:
+def new_instance[Kernel: Record](kernel: type[Kernel], room: int = 0) -> Kernel:
     """Return an instance whose last field has `room` bytes. Only what it touches takes memory. Raises OSError."""
     mapped = mmap.mmap(-1, kernel.SIZE + room, flags=mmap.MAP_PRIVATE)
     if hasattr(mmap, "MADV_NOHUGEPAGE"):  # each touched byte would take 2 MB
@@ -84,23 +80,23 @@ def new_instance(kernel: type[_Kernel], room: int = 0) -> _Kernel:
     return instance
 
 
-class _Checkout(Generic[_Kernel]):
+class _Checkout[Kernel: Record]:
     """An instance that one thread uses."""
 
     __slots__ = ("_instance", "_returned_to")
 
-    def __init__(self, instance: _Kernel, returned_to: list[_Kernel]) -> None:
+    def __init__(self, instance: Kernel, returned_to: list[Kernel]) -> None:
         self._instance: Final = instance
         self._returned_to: Final = returned_to
 
-    def __enter__(self) -> _Kernel:
+    def __enter__(self) -> Kernel:
         return self._instance
 
     def __exit__(self, *_: object) -> None:
         self._returned_to.append(self._instance)
 
 
-def borrowed(kernel: type[_Kernel], room: int = 0) -> _Checkout[_Kernel]:
+def borrowed[Kernel: Record](kernel: type[Kernel], room: int = 0) -> _Checkout[Kernel]:
     """Return a context that lends an instance of `kernel` exclusively. Its last field has at least `room` bytes.
 
     The instance has what its last batch has left, so a kernel's first entry resets what it needs.

@@ -15,12 +15,10 @@ A record holds no references, only numbers and bytes. What a kernel wants to fin
 nothing can dangle, and a wrong index reaches only the kernel's own memory.
 """
 
-from __future__ import annotations
-
 import ctypes
 from collections.abc import Callable
 from types import SimpleNamespace
-from typing import Any, ClassVar, Final, Generic, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, ClassVar, Final, get_args, get_origin, get_type_hints
 
 from quarkparsec.crypto.keccak import keccak
 
@@ -39,11 +37,8 @@ FAULTS: Final = (
 )
 """The exceptions that machine code can raise. A kernel's own `raise` names one of them, without arguments."""
 
-_Item = TypeVar("_Item")
-_Method = TypeVar("_Method", bound=Callable[..., Any])
 
-
-def entry(method: _Method) -> _Method:
+def entry[Method: Callable[..., Any]](method: Method) -> Method:
     """Mark a method that Python calls in machine code. It takes numbers and `bytes`, and returns a number or None."""
     vars(method)["is_entry"] = True
     return method
@@ -129,7 +124,7 @@ class Record:
     def __init_subclass__(cls) -> None:
         cls.FIELDS = dict(cls.FIELDS)
         hints = get_type_hints(cls)
-        for name in vars(cls).get("__annotations__", ()):
+        for name in cls.__annotations__:
             if name in ("memory", "as_numbers"):
                 raise TypeError(f"{cls.__name__}.{name} would be hidden by what every record has")
             if any(field.size is None for field in cls.FIELDS.values()):
@@ -146,7 +141,7 @@ class Record:
         return f"{type(self).__name__}({shown})"
 
 
-class Array(Generic[_Item]):
+class Array[Item]:
     """A fixed number of numbers or records. A kernel may index it, and ask for its length."""
 
     def __init__(self, memory: memoryview, item: Any) -> None:
@@ -157,13 +152,13 @@ class Array(Generic[_Item]):
     def __len__(self) -> int:
         return len(self._indexes)
 
-    def __getitem__(self, index: int) -> _Item:
+    def __getitem__(self, index: int) -> Item:
         size = self._item.SIZE
         start = self._indexes[index] * size
-        record: _Item = self._item(self._memory[start : start + size])
+        record: Item = self._item(self._memory[start : start + size])
         return record
 
-    def __setitem__(self, index: int, item: _Item) -> None:
+    def __setitem__(self, index: int, item: Item) -> None:
         raise TypeError("only the items of an array of numbers can be assigned")
 
 

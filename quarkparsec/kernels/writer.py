@@ -5,8 +5,6 @@ around. As in LLVM, a shift by the whole width or more, and a division by zero, 
 rule that out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager
 from typing import Any, Final

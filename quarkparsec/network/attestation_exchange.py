@@ -5,8 +5,6 @@ soon if it has something to send, a few times a second while its new blocks wait
 and then. Nothing needs an acknowledgement: what a source's answer lacks is sent again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -8,8 +8,6 @@ A source can hide the latest successions, and retired keys can then prove a fals
 trusted block, the *anchor*, and a second source, whose proof contradicts the first.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Sequence
 from itertools import pairwise

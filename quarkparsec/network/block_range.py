@@ -7,8 +7,6 @@ A follower decodes nothing before a hash or a size ties it to the signature. So 
 and can't make a valid block look invalid.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Sequence
 from dataclasses import replace

@@ -10,8 +10,6 @@ Three things are checked without trusting any producer:
 The functions raise InvalidInput, and Corrupt for rows that are missing or malformed.
 """
 
-from __future__ import annotations
-
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.chain.members.attestations import Certificate
 from quarkparsec.chain.members.quorum import Quorum

@@ -7,8 +7,6 @@
 Only `batch` and `signature` count. The other fields are for people.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Final, Literal

@@ -10,8 +10,6 @@ After evidence, nothing more is imported. On a chain with members, that ends whe
 sources are still asked for their tenures.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

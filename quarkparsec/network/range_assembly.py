@@ -1,7 +1,5 @@
 """Block range assembly in a gateway: the master signs the root blocks, and the shards read the bodies."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Final, Protocol
@@ -10,7 +8,7 @@ from quarkparsec.errors import TooManyResults, answer_of
 from quarkparsec.limits import FRAME_BYTES_MAX
 from quarkparsec.network.block_range import BlockRange
 from quarkparsec.shard.queries.network import ReadBodies
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.network import NetworkQuery, ReadSignedRoots, ShowSuccession, SignedRoots
@@ -25,7 +23,7 @@ class RangeReader(Protocol):
     async def ask_master(self, query: NetworkQuery | ShowSuccession) -> Message:
         """Send a query to the leading master. Raises PrunedHistory, Unavailable."""
 
-    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+    async def request_all[Result](self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         """Ask several shards at once."""
 
 

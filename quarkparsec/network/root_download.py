@@ -12,8 +12,6 @@ themselves are proved.
 The store records the position, so an interrupted download resumes. After an invalid page, the store is emptied.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager

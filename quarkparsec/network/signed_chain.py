@@ -6,8 +6,6 @@ with a block that changes the producer or the owner. It also ends before a new r
 follower of an older release gets all blocks that it can execute.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from itertools import chain, islice, pairwise
 from typing import Final

@@ -5,8 +5,6 @@ is trusted once each shard's rows give the state root that the pivot names. The 
 interrupted download resumes.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Sequence
 from typing import Annotated, Final

@@ -11,8 +11,6 @@ ahead.
 count up to a limit, and then know that they reach nobody.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple

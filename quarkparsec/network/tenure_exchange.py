@@ -4,8 +4,6 @@
 Each answer of a source names its tenure. If that isn't the follower's, each gets the signer changes that it may lack.
 """
 
-from __future__ import annotations
-
 from collections.abc import AsyncIterator, Sequence
 from functools import reduce
 from typing import Final, Protocol

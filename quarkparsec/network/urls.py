@@ -1,7 +1,5 @@
 """The URLs of nodes. All but the scheme, the host and the port may be a secret, and is never shown."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import Final
 from urllib.parse import quote, unquote, urlsplit

@@ -8,8 +8,6 @@ A program that fails says so with `NoEffect`. An exception is a fault of this no
 have changed something already, and another replica might have run it to its end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, Final
 

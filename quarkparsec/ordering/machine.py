@@ -4,8 +4,6 @@ The type of a message determines its destination. Messages that no engine takes 
 summaries. Messages are delivered here at once and in order, but the engines don't depend on that.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable
 from typing import Any, Final

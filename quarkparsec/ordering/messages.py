@@ -18,9 +18,7 @@ which one may work.
     broken    timeline → outside     ProtocolViolation
 """
 
-from __future__ import annotations
-
-from typing import Final, Union
+from typing import Final
 
 from msgspec import Struct
 
@@ -182,20 +180,20 @@ class ProtocolViolation(Struct, frozen=True):
     reason: str
 
 
-Message = Union[
-    TransactionRequest,
-    TransactionAck,
-    SealOrder,
-    SpawnExecutor,
-    ExecutorPIDAssigned,
-    ExecuteTransaction,
-    KVSAcquireLock,
-    KVSLockAcquired,
-    UpdateSeenAll,
-    KVSReadRequest,
-    KVSRead,
-    KVSWrite,
-    ExecutorFinished,
-    ExecutionSummary,
-    ProtocolViolation,
-]
+Message = (
+    TransactionRequest
+    | TransactionAck
+    | SealOrder
+    | SpawnExecutor
+    | ExecutorPIDAssigned
+    | ExecuteTransaction
+    | KVSAcquireLock
+    | KVSLockAcquired
+    | UpdateSeenAll
+    | KVSReadRequest
+    | KVSRead
+    | KVSWrite
+    | ExecutorFinished
+    | ExecutionSummary
+    | ProtocolViolation
+)

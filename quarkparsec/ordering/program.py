@@ -16,8 +16,6 @@ waits for it. Keys are bytes; only the code that makes labels knows what they st
 until it ends or needs a value that it doesn't have. Then it runs again, with that value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence, Set
 from operator import attrgetter
 from typing import Any, Final, NamedTuple

@@ -7,8 +7,6 @@ wait for one outside it.) If executors share something without versions, such as
 one: they work in the order of their fingerprints.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any, Final
 

@@ -16,8 +16,6 @@ The values may be stored elsewhere: a shard's journal keeps the newest value of 
 placeholders, which makes no difference, because it never looks at a value.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import deque
 from collections.abc import Collection, Iterable, Sequence

@@ -9,11 +9,9 @@ Evictions depend only on the order of use, so replays agree. Even so, no decisio
 cache.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import repeat
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 FULL_CACHE_SHARDS: Final = 4
 """Up to this many shards in one process get caches and buffers of full size. More shards share the same memory."""
@@ -26,11 +24,7 @@ SHARED_ENTRIES_MIN: Final = 512
 entries."""
 
 
-K = TypeVar("K")
-V = TypeVar("V")
-
-
-class Cache(Generic[K, V]):
+class Cache[K, V]:
     """A map with a capacity of `entries_max` values, but at least two. None can't be a value."""
 
     __slots__ = ("_generation_max", "_old", "_young")
@@ -110,7 +104,7 @@ class Cache(Generic[K, V]):
         return old if young is None else young
 
 
-class ExpiringCache(Cache[K, V]):
+class ExpiringCache[K, V](Cache[K, V]):
     """A cache that also drops a value after one or two periods in which it isn't used."""
 
     __slots__ = ("_period",)

@@ -1,7 +1,5 @@
 """Duty cycles: pauses that limit background work to a share of a process's time."""
 
-from __future__ import annotations
-
 from typing import Final
 
 SAVED_MS_MAX: Final = 50

@@ -20,10 +20,8 @@ before them.
 After an exception in a step, the machine's state is undefined: stop it, and start it again from its store.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, Final, Generic, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
 from quarkparsec.primitives.store import WriteBatch
 
@@ -42,11 +40,8 @@ STOPPED: Final = Stopwatch(lambda: 0.0, lambda: 0.0)
 
 Job = Callable[[Stopwatch], Any]
 
-Message = TypeVar("Message")
-Announced = TypeVar("Announced")
 
-
-class Send(NamedTuple, Generic[Message]):
+class Send[Message](NamedTuple):
     """Send a message. It names the shard that it is from or for."""
 
     message: Message
@@ -102,7 +97,7 @@ class Machine(Protocol):
         """Handle an event, and return effects."""
 
 
-class Effects(Generic[Announced]):
+class Effects[Announced]:
     """Collects the effects of one step. Writes and jobs are numbered from 1."""
 
     def __init__(self) -> None:

@@ -4,8 +4,6 @@ A library can fail in more ways than by being absent. The system may refuse its 
 its binding, or a symbol may be missing.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Final, Self
 

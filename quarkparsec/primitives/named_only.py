@@ -3,8 +3,6 @@
 Programs unpack the tuples that the manual promises, so those tuples can't get longer.
 """
 
-from __future__ import annotations
-
 from typing import Any, ClassVar, Self
 
 

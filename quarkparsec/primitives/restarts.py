@@ -6,8 +6,6 @@ delay grows with each restart, up to a few seconds. A process that has run for a
 delay starts again from the beginning.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 RESTART_DELAY_MS_MIN: Final = 100

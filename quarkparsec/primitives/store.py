@@ -6,8 +6,6 @@ bytes. A running node uses `cluster.disk.leveldb`; the simulator and tests use `
 A power cut leaves a prefix of the write batches: all up to the last synced one, and perhaps some of the next ones.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, bisect_right, insort
 from collections.abc import Iterable, Iterator, Mapping
 from heapq import merge

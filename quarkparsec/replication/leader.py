@@ -13,8 +13,6 @@ is on a majority of the disks before it is reported to the master, and a split c
 4. A synced write is done once a quorum has it: a majority of the replicas that the topology names now.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import Unavailable, invariant

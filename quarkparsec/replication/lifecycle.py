@@ -16,8 +16,6 @@
 8. An open database that is moved or deleted would lose all that it confirms from then on. So it is closed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -12,8 +12,6 @@ only a record of a later round replaces it. An earlier one comes from a leader t
 message, or again after attaching. Its round is over, so the master never commits it.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import invariant

@@ -8,8 +8,6 @@ Writes are sent as soon as they are made. A secondary that doesn't keep up is li
 bytes. Whatever was lost on the way is sent again when the secondary's report shows no progress.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator
 from dataclasses import dataclass

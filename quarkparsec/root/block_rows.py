@@ -13,8 +13,6 @@ Landmarks are the blocks that say more than what happened in them: those that cr
 the shards, or are the first or the last with some rules. They refer to no other row.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Callable
 from functools import lru_cache

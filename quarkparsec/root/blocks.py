@@ -17,8 +17,6 @@ The split takes effect when that block becomes durable: at once, and for all sha
 block, however long a shard takes to divide its data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT, RootBlock, ShardSummary

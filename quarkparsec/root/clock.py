@@ -17,8 +17,6 @@ clock for it: if that agrees with its wall clock, a jump needs no operator.
 All times are in milliseconds. An *offset* is a time since 1970 minus the monotonic time, so only a jump changes it.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

@@ -7,8 +7,6 @@ A recipient that passes by chance costs one lookup, and so does one that somebod
 full is replaced by a larger one, up to `FILTER_BYTES_MAX`. Beyond that, more recipients pass.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, Self
 from zlib import crc32

@@ -6,8 +6,6 @@ created only once in the cluster, unless the contract destroyed itself while it 
 that delegate to code (EIP-7702) are registered, too, because paying them is a call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import Final

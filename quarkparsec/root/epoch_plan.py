@@ -30,8 +30,6 @@ Processes from before revision 2 of the rules can't begin late. In such an epoch
 and lane 2 needs all of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final, NamedTuple
 

@@ -5,8 +5,6 @@ block before the gap instead, when somebody asks for it. As in hardhat's node, i
 the number of the gap's last block.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final, NamedTuple
 

@@ -4,8 +4,6 @@ Root block 0 names block 0 of every shard and the total supply of the genesis fi
 slaves of the configuration at this point only; later, the topology in the database counts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final

@@ -8,8 +8,6 @@ A new leading master continues from what the last one told its standbys. Otherwi
 with the change of masters.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ They look only at what the step has done, not at how. A broken one stops the mas
 out. Rule 4 is about liveness, so only the simulator can check it. Rule 6 is about disks, and raises Corrupt.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from quarkparsec.chain.block import RootBlock

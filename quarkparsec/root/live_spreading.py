@@ -4,8 +4,6 @@ A request lives in memory until a block has taken its first step, or until it is
 root chain has the progress.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from collections.abc import Iterable, Sequence
 from itertools import islice

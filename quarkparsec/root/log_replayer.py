@@ -6,8 +6,6 @@ leader key. So a master looks again once it owns the key, and leads only if its 
 If a copy lacks more than the log keeps, the leading master sends it the chain, in parts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final, Protocol
 

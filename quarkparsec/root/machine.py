@@ -23,8 +23,6 @@ A follower's epochs execute the blocks of another cluster: see `importing`. If a
 the others still end their lane, because one of them may refute it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Final
 

@@ -9,8 +9,6 @@ anyway:
 - each dormant shard in turn, so that none falls far behind.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from itertools import islice

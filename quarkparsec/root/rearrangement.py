@@ -15,8 +15,6 @@ memory, so a restarted master has forgotten them.
 Each change of the topology is announced once it is durable.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock

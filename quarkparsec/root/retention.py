@@ -13,8 +13,6 @@ Nothing is stored. A master that begins searches the timestamps for the larger l
 restore, a failover or an upgrade, too.
 """
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left
 from collections import deque

@@ -22,8 +22,6 @@ An entry is written in one transaction, on condition that `last` still has the p
 was never answered, it can be sent again: it is applied once at most.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple

@@ -11,8 +11,6 @@ is durable, the request lives in memory, so a restarted master has forgotten it.
 On a chain with members, a change needs their signatures (`chain.members.proposals`), and so does a new revision.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple
 

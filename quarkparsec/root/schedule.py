@@ -42,8 +42,6 @@ The shards' brokers need tickets for every attempt at an epoch. The master makes
 grants any.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, Final, NamedTuple

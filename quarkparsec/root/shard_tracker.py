@@ -15,8 +15,6 @@ A shard is *held* while it moves to another slave. It takes part in no epoch, an
 so its last block stays the last.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from enum import Enum, auto

@@ -14,10 +14,8 @@
   the epoch can't be aborted any more.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping
-from typing import Any, NamedTuple, TypeGuard, Union, get_args
+from typing import Any, NamedTuple, TypeGuard, get_args
 
 from quarkparsec.chain.block import RootBlock, ShardSummary
 from quarkparsec.chain.commitments import ListRoots, list_roots
@@ -255,25 +253,25 @@ class AllUpgraded(NamedTuple):
     """Every process of the cluster knows the latest rules, and no older one is let in any more."""
 
 
-Event = Union[
-    Join,
-    HasWork,
-    LaneEnded,
-    wire.Enlist,
-    wire.ExcerptsMade,
-    Hurry,
-    Sealed,
-    Committed,
-    Working,
-    LinkUp,
-    LinkDown,
-    Down,
-    ClockRead,
-    DiskSpaceRead,
-    AllUpgraded,
-    Persisted,
-    Tick,
-]
+Event = (
+    Join
+    | HasWork
+    | LaneEnded
+    | wire.Enlist
+    | wire.ExcerptsMade
+    | Hurry
+    | Sealed
+    | Committed
+    | Working
+    | LinkUp
+    | LinkDown
+    | Down
+    | ClockRead
+    | DiskSpaceRead
+    | AllUpgraded
+    | Persisted
+    | Tick
+)
 
 # --- effects, besides messages and writes
 
@@ -321,15 +319,15 @@ class Refuted(NamedTuple):
     producer."""
 
 
-Announcement = Union[
-    EpochCommitted,
-    Excluded,
-    Joined,
-    Held,
-    Rearranged,
-    Refuted,
-    MaySign,
-    Equivocated,
-    wire.HeadAdvanced,
-]
-Effect = Union[effect.Send[wire.FromMaster], effect.Persist, effect.WakeAt, Announcement]
+Announcement = (
+    EpochCommitted
+    | Excluded
+    | Joined
+    | Held
+    | Rearranged
+    | Refuted
+    | MaySign
+    | Equivocated
+    | wire.HeadAdvanced
+)
+Effect = effect.Send[wire.FromMaster] | effect.Persist | effect.WakeAt | Announcement

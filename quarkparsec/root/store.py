@@ -33,8 +33,6 @@ A root block and HEAD are written in one synced write batch: that write is the c
 splits the shards, the write batch contains the new topology, too.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice, takewhile

@@ -6,8 +6,6 @@ That takes one master, a majority of the etcd members, and a majority of each sh
 Only processes that make progress and have disk space count. Of two that can't reach each other, only one does.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Container, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate

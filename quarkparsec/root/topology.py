@@ -10,8 +10,6 @@ When a shard is split, both halves stay on its slaves, where the data is. Moving
 step, one shard at a time.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from typing import NamedTuple

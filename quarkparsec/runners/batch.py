@@ -8,8 +8,6 @@ A transaction that may need anything else isn't ordinary. It ends the batch, and
 it.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from typing import Final

@@ -1,7 +1,5 @@
 """What a transaction can read about its block."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """An unsigned call, from the parser of JSON-RPC to the EVM, and its encoding for the bus."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.transaction import (

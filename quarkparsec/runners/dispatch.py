@@ -7,8 +7,6 @@ Masters and gateways know this module, too, but execute nothing. So the EVM is o
 half a second.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
 from types import SimpleNamespace

@@ -7,8 +7,6 @@ Every method pays for what it does before it does it. It raises OutOfGas, WriteP
 KeysNeeded if the transaction lacks something of another shard. A machine must let these errors pass.
 """
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple, Protocol
 
 from quarkparsec.runners.block_context import BlockContext

@@ -7,8 +7,6 @@ Init code begins with the same prefix as the code that it deploys. So only a mac
 it, and may rely on whatever it checks then.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -5,8 +5,6 @@ shard of the named key may have no entry for it. So that shard queries the targe
 It needn't if the entry has a nonce, which only a user's has. For a transfer, lane 3 asks, and needs no lock.
 """
 
-from __future__ import annotations
-
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext

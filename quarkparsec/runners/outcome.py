@@ -5,8 +5,6 @@ entries of other shards; lock them there, and run it again with copies. *Failed*
 NeedKeys and Failed, the journal is as it was before.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, NamedTuple
 

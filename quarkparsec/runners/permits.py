@@ -3,8 +3,6 @@
 A role is read like any other word. So a shard that lacks it borrows it under a lock, and followers check that loan.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from quarkparsec.chain.permissions import HasRole, Permissions

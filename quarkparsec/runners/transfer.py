@@ -4,8 +4,6 @@ The result is the same as in the EVM, but faster. A checked transfer can't fail,
 checkpoint, and costs only the intrinsic gas. It can't be undone either, so under a ticket everything runs in the EVM.
 """
 
-from __future__ import annotations
-
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.block_context import BlockContext

@@ -8,8 +8,6 @@ or if a run took too long. It failed without a run, and paid for all its gas. Su
 that a replay comes to the same result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, NamedTuple
 

@@ -11,8 +11,6 @@ transaction also can't pay an address whose entry has another key here, or would
 other keys are the business of the contract rule (`evm/contract_rule.py`).
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from quarkparsec.chain.fees import effective_gas_price, intrinsic_and_floor_gas

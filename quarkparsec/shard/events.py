@@ -1,8 +1,6 @@
 """The events that the shard's machine reacts to, and the effects that it asks for."""
 
-from __future__ import annotations
-
-from typing import NamedTuple, Union
+from typing import NamedTuple
 
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import ShardBlock
@@ -71,27 +69,23 @@ class SplitPool(NamedTuple):
     waiting: tuple[Pooled, ...]
 
 
-Event = Union[
-    Invite,
-    Welcome,
-    Open,
-    OpenLane,
-    LaneMessages,
-    Seal,
-    Commit,
-    Abort,
-    Preview,
-    wire.ExcerptsRelayed,
-    Persisted,
-    JobDone,
-    DatabaseSplit,
-    Tick,
-]
-Told = Union[BlockCommitted, RunsUndone, RoundFailed, SplitDatabase, SplitPool]
-Effect = Union[
-    effect.Send[wire.FromShard | LaneMessages],
-    effect.Persist,
-    effect.Run,
-    effect.WakeAt,
-    Told,
-]
+Event = (
+    Invite
+    | Welcome
+    | Open
+    | OpenLane
+    | LaneMessages
+    | Seal
+    | Commit
+    | Abort
+    | Preview
+    | wire.ExcerptsRelayed
+    | Persisted
+    | JobDone
+    | DatabaseSplit
+    | Tick
+)
+Told = BlockCommitted | RunsUndone | RoundFailed | SplitDatabase | SplitPool
+Effect = (
+    effect.Send[wire.FromShard | LaneMessages] | effect.Persist | effect.Run | effect.WakeAt | Told
+)

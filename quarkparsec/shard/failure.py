@@ -13,8 +13,6 @@ the error:
                    a row, the shard stays down
 """
 
-from __future__ import annotations
-
 from enum import Enum, auto
 from errno import EDQUOT, EIO, ENOSPC, EROFS
 from typing import Final, NamedTuple

@@ -8,8 +8,6 @@ none of them. After a gap the log starts over. Gaps come from broken connections
 shards.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from itertools import islice
 from typing import Final

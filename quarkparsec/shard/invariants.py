@@ -4,8 +4,6 @@ The checks look only at what the step has done, not at how. A violation stops th
 out. Rule 6 is about liveness, so only the simulator can check it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from quarkparsec.errors import invariant

@@ -7,8 +7,6 @@ A Welcome also has the hashes of the last 256 root blocks. The history contract 
 If not, the shard treats the Welcome as lost, and repeats its Join with the first block whose hash it lacks.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.errors import Corrupt

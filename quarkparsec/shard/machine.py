@@ -26,8 +26,6 @@ Rules that hold everywhere, and that `invariants` checks:
 Between steps, the driver may read the pool and the state's head. Jobs read only their own input.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial

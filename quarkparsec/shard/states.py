@@ -29,8 +29,6 @@ From Executing to InDoubt, the shard is *in a round*. An `Abort`, a later `Open`
 job that fails drops everything that it did in the round.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.shard.blocks.building import BuiltBlock

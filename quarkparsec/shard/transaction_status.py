@@ -18,8 +18,6 @@ The status depends only on the machine between two steps. To follow a transactio
 began is read.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

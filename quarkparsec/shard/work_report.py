@@ -4,8 +4,6 @@ Work is any transaction in the pool that a block could include, and what a split
 rows to delete. Rows are deleted only when a block commits, so the deletion doesn't delay clients' transactions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

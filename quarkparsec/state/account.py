@@ -9,8 +9,6 @@ key of somebody's future contract by sending money to its address first.
 A sixth field follows only if it isn't 0: what the account spreads over the shards (`spreading`).
 """
 
-from __future__ import annotations
-
 import re
 from enum import IntEnum
 from typing import Final, NamedTuple

@@ -3,8 +3,6 @@
 A transaction sees only the `Facts` of a copy, and a follower checks them all at the lender (`shard.checks.loans`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Final, NamedTuple

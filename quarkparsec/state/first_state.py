@@ -6,8 +6,6 @@ they were then. Like a block's body, the copy is trusted only if it gives the st
 Once blocks are pruned, replays begin with the oldest state that the history still shows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache
 from itertools import groupby

@@ -5,8 +5,6 @@ contract: its code and its nonce are constants, and its slots are derived from t
 shard has those, so a call needs no other shard. Only its balance is stored, in an account without code at its home.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, NamedTuple
 

@@ -12,8 +12,6 @@ Warm addresses and slots (EIP-2929), transient storage (EIP-1153) and the origin
 for one transaction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from itertools import repeat
 from typing import Any, Final, NamedTuple

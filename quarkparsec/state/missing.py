@@ -9,8 +9,6 @@ copy* if the shard has one: what it has last seen of the entry. Only what depend
 seen, or that have changed since, is left for the next run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

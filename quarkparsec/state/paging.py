@@ -8,8 +8,6 @@ A paged word is as current as one that was asked for. So a page that is incomple
 result. A shard of release 0.11.0 sends none.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import groupby, islice

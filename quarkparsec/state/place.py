@@ -6,8 +6,6 @@ A shard owns the entries whose shard key mod shard count is its id. The record i
 each split, so a database in the wrong folder is noticed.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 from typing import NamedTuple
 

@@ -6,8 +6,6 @@ The latest tries are stored, and some earlier ones (`saved_tries`). For any othe
 the next stored one are computed again in memory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import partial
 from itertools import takewhile

@@ -8,8 +8,6 @@ Escalated tickets, calls and development chains walk the whole way at once. A tr
 for each run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

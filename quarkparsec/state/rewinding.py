@@ -12,8 +12,6 @@ serves only proofs of the shard's own accounts.
 Codes are left to `shard.blocks.rewinding`. They are stored under their hashes, so no state sees a wrong one.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping
 

@@ -17,8 +17,6 @@ Nothing commits to these rows, and replicas may have different ones. A node is f
 lead to its root. So a missing row can make a proof unavailable, but never wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import reduce

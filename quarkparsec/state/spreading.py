@@ -16,11 +16,9 @@ In the two lists of roles, a slot is an account's address, and the number is its
 holder's home shard (`chain.permissions.roles`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import lru_cache
-from typing import Final, TypeVar
+from typing import Final
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import (
@@ -47,8 +45,6 @@ PREFIX_BYTES: Final = RECIPIENT_BYTES - 1
 
 _ENDINGS: Final = [bytes((number,)) for number in range(256)]
 """The last bytes of a contract's partitions: as many as a chain can have shards."""
-
-Word = TypeVar("Word")
 
 
 @lru_cache(maxsize=1_024)
@@ -77,7 +73,7 @@ def outbox_of(contract: Recipient, shard_key: ShardKey) -> Recipient:
     )
 
 
-def gather(
+def gather[Word](
     contract: Recipient,
     shard_count: int,
     words_in: Callable[[ShardId, Recipient], Mapping[Slot, Word]],
@@ -89,7 +85,9 @@ def gather(
     return {slot: word for words in found for slot, word in words.items()}
 
 
-def by_part(contract: Recipient, words: Mapping[Slot, Word]) -> dict[Recipient, dict[Slot, Word]]:
+def by_part[Word](
+    contract: Recipient, words: Mapping[Slot, Word]
+) -> dict[Recipient, dict[Slot, Word]]:
     """Group `words` of a spread contract by the storage partitions that hold them."""
     parts: dict[Recipient, dict[Slot, Word]] = {}
     for slot, word in words.items():

@@ -1,7 +1,5 @@
 """Reads the rows of a shard's database. Malformed rows raise Corrupt."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.codec import rlp

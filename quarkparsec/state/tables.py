@@ -31,8 +31,6 @@ deleted in bounded pieces (quarkparsec.shard.blocks.splitting). Until then they 
                                         sibling has them
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -4,8 +4,6 @@ After a split, earlier epochs also show only the accounts that the shard still o
 shards, whatever the epoch. `shard/calls/past_shard.py` shows a shard as it was before the split.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from itertools import chain, islice
 from typing import Final, Protocol

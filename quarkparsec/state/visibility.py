@@ -25,8 +25,6 @@ The shard's entry of an account decides, together with the account's home (`read
     anything else                                  unknown here; its home knows
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import Final, NamedTuple

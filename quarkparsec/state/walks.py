@@ -8,8 +8,6 @@ what its reads depend on. But the links of a chain hold something, and the call'
 That errs on the safe side: a loop over an array counts, too. A mint to new holders and a payroll don't.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import Final

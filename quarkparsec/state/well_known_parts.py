@@ -4,8 +4,6 @@ Such a contract had an entry in every shard, which only held its code. What it s
 shard key, in a *part*: an entry without code, at an address that follows from the contract and the key.
 """
 
-from __future__ import annotations
-
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import RECIPIENT_BYTES, SHARD_KEY_BYTES, Recipient, ShardKey
 

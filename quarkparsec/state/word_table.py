@@ -12,8 +12,6 @@ the same instruction usually finds: so an unknown holder has enough tokens, and 
 A run that would change more than these words is *barred*.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from typing import Final, NoReturn

@@ -4,8 +4,6 @@ The EVM sees only the journal. What concerns other shards is here: what an execu
 arrives from them. A call has a working state, too, with one shard that owns every key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -7,12 +7,10 @@ one share are shared by all of them.
 compare the two. `build_in_order` makes the same nodes, but holds only a few thousand leaves at a time.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import partial
-from typing import Final, TypeVar
+from typing import Final
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
 from quarkparsec.trie.lists import ordered_root as ordered_root  # a release had it here
@@ -40,7 +38,6 @@ LEAVES_AT_ONCE: Final = 4_096
 Item = tuple[bytes, bytes]
 """The nibbles of a whole key, and its value."""
 
-T = TypeVar("T")
 
 Settle = Callable[[Node, bytes], Reference]
 """(finished node, its path) → the reference to it. The caller decides here which nodes to store."""
@@ -67,7 +64,7 @@ def build(items: Sequence[Item], depth: int, settle: Settle) -> Node:
     return Extension(first[depth:fork], settle(children, first[:fork]))
 
 
-def groups(
+def groups[T](
     items: Sequence[tuple[bytes, T]], depth: int
 ) -> list[tuple[int, Sequence[tuple[bytes, T]]]]:
     """Split one or more sorted items into runs with the same nibble at `depth`."""

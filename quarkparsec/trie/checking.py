@@ -5,8 +5,6 @@ pairs by a multiset hash: the sum of Python's `hash`, whose key is secret and di
 prepare a difference that goes unnoticed, and chance does that once in 2^64 times.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final

@@ -7,8 +7,6 @@ In memory there are no extensions: they are unfolded into branches with one chil
 again. A `Node` is a place in a trie, so it never moves, and knows what was stored there.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.buffers import (

@@ -1,7 +1,5 @@
 """A kernel that hashes a subtree of a list's trie, all of whose items are at hand. `lists` calls it, and explains."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.buffers import (

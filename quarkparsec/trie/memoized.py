@@ -1,7 +1,5 @@
 """Memoization of subtrees, for the trie of a root block: most of its leaves are those of the block before."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from functools import lru_cache
 from typing import Final

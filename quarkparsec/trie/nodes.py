@@ -20,12 +20,10 @@ The store keeps each node under its path. A node that is read is checked against
 that mixes two states is always noticed.
 """
 
-from __future__ import annotations
-
 import re
 from binascii import hexlify, unhexlify
 from collections.abc import Callable
-from typing import Final, Union
+from typing import Final
 
 from msgspec import Struct
 
@@ -100,7 +98,7 @@ class Extension(Struct, frozen=True, gc=False):
     child: Reference
 
 
-Node = Union[Leaf, Extension, Branch]
+Node = Leaf | Extension | Branch
 
 EMPTY: Final[Reference] = b"\x80"
 """No child."""
@@ -224,7 +222,7 @@ def _string(item: bytes) -> bytes:
 
 # --- loading
 
-Read = Callable[[bytes], Union[bytes, None]]
+Read = Callable[[bytes], bytes | None]
 """path → the encoded node that is stored there, or None."""
 
 

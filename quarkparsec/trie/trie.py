@@ -7,8 +7,6 @@ The caller passes in `read(path)`, which returns the encoded node at a path, and
 returns. A trie has no other state: an update whose changes are never written has no effect.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final
 

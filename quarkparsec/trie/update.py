@@ -23,10 +23,8 @@ replaces that mark with the new encoding. Any mark that is left belongs to a nod
 become inline.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
-from typing import Final, TypeGuard, Union
+from typing import Final, TypeGuard
 
 from quarkparsec.codec import rlp
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak
@@ -52,13 +50,13 @@ from quarkparsec.trie.nodes import (
 )
 from quarkparsec.types import Hash32
 
-Change = tuple[bytes, Union[bytes, None]]
+Change = tuple[bytes, bytes | None]
 """The nibbles of a whole key, and its new value or None."""
 
-Child = Union[Reference, Node]
+Child = Reference | Node
 """A child, settled or not."""
 
-Writes = dict[bytes, Union[bytes, None]]
+Writes = dict[bytes, bytes | None]
 """path → the encoding to write there, or None to delete what is there."""
 
 Replaced = tuple[Reference, bytes]

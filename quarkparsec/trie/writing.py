@@ -5,8 +5,6 @@ An old branch mostly differs from the new one in a single child. So it may be re
     0 ‖ name of the new node ‖ size of the row's key ‖ that key ‖ (nibble ‖ the old child's reference) …
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from itertools import compress
 from typing import Final, NamedTuple

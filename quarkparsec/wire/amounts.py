@@ -1,7 +1,5 @@
 """Amounts of wei in messages: big-endian bytes, because msgpack's integers end at 2^64 wei, or 18 ether."""
 
-from __future__ import annotations
-
 from typing import Annotated, NewType
 
 from msgspec import Meta

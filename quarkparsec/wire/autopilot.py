@@ -1,8 +1,6 @@
 """The autopilot's settings, and what it tells operators and the next leading master
 (replication/placement/autopilot.py)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgspec import Struct

@@ -15,8 +15,6 @@ A transaction can also add to a row (`chain.rows`) that it neither reads nor bor
 money.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 from msgspec import Meta, Struct

@@ -11,20 +11,16 @@ The new connection is judged by the same rules. It leaves only if its own networ
 the others of that network have requests in progress.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterator
 from functools import lru_cache
 from ipaddress import IPv6Address, IPv6Network, ip_address
-from typing import Final, Generic, NamedTuple, TypeVar
-
-Connection = TypeVar("Connection", bound=Hashable)
+from typing import Final, NamedTuple
 
 _SITE_BITS: Final = 64
 """The IPv6 prefix of one household or machine, which may use all addresses in it."""
 
 
-class ConnectionLimiter(Generic[Connection]):
+class ConnectionLimiter[Connection: Hashable]:
     """The connections of one port, at most `connections_max`."""
 
     def __init__(self, connections_max: int) -> None:
@@ -87,7 +83,7 @@ class ConnectionLimiter(Generic[Connection]):
         ).connection
 
 
-class _Candidate(NamedTuple, Generic[Connection]):
+class _Candidate[Connection: Hashable](NamedTuple):
     """A connection that could be evicted: whether its request is in progress, and since when it has been in that
     state."""
 
@@ -96,7 +92,7 @@ class _Candidate(NamedTuple, Generic[Connection]):
     connection: Connection
 
 
-class _NetworkConnections(NamedTuple, Generic[Connection]):
+class _NetworkConnections[Connection: Hashable](NamedTuple):
     """The connections of one network and the time of their last change, the earliest first."""
 
     waiting: dict[Connection, float]

@@ -3,8 +3,6 @@
 Rows are sent as one packed value, so no event loop has to decode them. `pack_rows` and `unpack_rows` run in threads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -3,8 +3,6 @@
 An order is answered when it is done. One that is answered with Rejected has changed nothing.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Final
 
 import msgspec

@@ -10,8 +10,6 @@ Beats are notices that only show that the sender is alive and can be reached.
 A Failure names a class from errors.py. The process that asked raises the same error again.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Annotated, Final, get_args
 

@@ -41,8 +41,6 @@ Three ordered numbers show whether a message is current or outdated:
   Welcome can't make a shard drop a block that has been committed since.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Annotated
 

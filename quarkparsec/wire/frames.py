@@ -10,8 +10,6 @@ The length is checked before any payload is kept. So a peer can make us hold at 
 which is small until the handshake has proved its identity.
 """
 
-from __future__ import annotations
-
 from hashlib import blake2b
 from hmac import compare_digest
 from typing import Final

@@ -7,8 +7,6 @@ Every slave and every standby master reports to the leading master once a second
 What a process has counted and measured is sent only on request, for `/metrics`.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Literal
 

@@ -8,8 +8,6 @@ After lane 1, shards also count their pending calls (`Census`), and the master p
 that must share a leg form a *group*, which has a number from 0 on. Blocks contain nothing of this.
 """
 
-from __future__ import annotations
-
 from enum import StrEnum
 from typing import Annotated, Final
 

@@ -1,7 +1,5 @@
 """What the processes of one cluster tell each other about the chain's members (quarkparsec/root/members)."""
 
-from __future__ import annotations
-
 import msgspec
 
 from quarkparsec.wire.queries import BusMessage

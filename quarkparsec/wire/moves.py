@@ -22,8 +22,6 @@ topology as the answer.
 The source's txpool stays open throughout, because the next leader collects it.
 """
 
-from __future__ import annotations
-
 from enum import Enum
 
 from msgspec import Struct

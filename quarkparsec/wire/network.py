@@ -1,7 +1,5 @@
 """What the processes of one cluster tell each other about the network of clusters (quarkparsec/network)."""
 
-from __future__ import annotations
-
 import msgspec
 
 from quarkparsec.types import ShardId

@@ -6,8 +6,6 @@ the moves that they begin; ReadMoves reports their progress. An operation that i
 nothing.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from quarkparsec.types import Recipient, ShardId, ShardKey

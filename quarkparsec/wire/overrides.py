@@ -4,8 +4,6 @@ Account abstraction needs this: a bundler runs operations with code that the cha
 have no money yet. 256-bit numbers are big-endian bytes. None keeps what is there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

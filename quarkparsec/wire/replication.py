@@ -24,8 +24,6 @@ A session covers all shards of one leader, and has one open request at a time. A
 message are by its sender's clock, which showed `now_ms` then. `quarkparsec.replication.txpools` has the rule.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

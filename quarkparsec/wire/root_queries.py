@@ -1,7 +1,5 @@
 """The queries of gateways and standby masters to the leading master, and its notices to all other processes."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import msgspec

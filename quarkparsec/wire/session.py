@@ -17,8 +17,6 @@ While the secret is being replaced, an end accepts proofs with several. A direct
 The caller provides the nonces, because this module has no randomness.
 """
 
-from __future__ import annotations
-
 import hmac
 import struct
 from collections.abc import Sequence
@@ -73,11 +71,6 @@ class Peer(NamedTuple):
 
 class HandshakeRefused(Rejected):
     """The peer belongs to another cluster, chain or release, or doesn't know the secret."""
-
-
-_OPEN: Final = Phase.OPEN
-_CLOSED: Final = Phase.CLOSED
-"""Every message needs these two, and Python 3.11 is slow to look up the members of an enumeration."""
 
 
 class Session:
@@ -136,19 +129,19 @@ class Session:
 
         Raises HandshakeRefused, or InvalidInput for malformed bytes. Both close the session.
         """
-        if self.phase is _CLOSED:
+        if self.phase is Phase.CLOSED:
             raise InvariantBroken("a closed session receives nothing")
         self._buffer.feed(received)
         try:
             return self._take_frames()
-        except (InvalidInput, Rejected):
+        except InvalidInput, Rejected:
             self.phase = Phase.CLOSED
             raise
 
     def _take_frames(self) -> list[bytes]:
         payloads = []
         while (body := self._buffer.next_frame()) is not None:
-            if self._receiver is not None and self.phase is _OPEN:
+            if self._receiver is not None and self.phase is Phase.OPEN:
                 payloads.append(self._receiver.open(body))
             elif self.phase is Phase.HELLO:
                 self._on_hello(body)

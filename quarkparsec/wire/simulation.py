@@ -1,7 +1,5 @@
 """Calls that build on each other, in blocks that nobody commits (eth_simulateV1), and their results."""
 
-from __future__ import annotations
-
 import msgspec
 
 from quarkparsec.types import Gas, Hash32, Recipient

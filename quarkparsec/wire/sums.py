@@ -12,8 +12,6 @@ A source repeats its Deal, and a leg its Promise, until the answer has come. Wor
 without leading zeros. `state.word_table` says what the keys are.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 from typing import Final
 

@@ -4,8 +4,6 @@ A trace can be large, and has a form of its own for each tracer. So the slave ma
 passes it on without reading it.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 import msgspec

@@ -1,7 +1,5 @@
 """EVM programs as words: `assemble("7 0 SSTORE STOP")` stores 7 in slot 0."""
 
-from __future__ import annotations
-
 from quarkparsec.runners.evm.instructions import opcodes
 
 

@@ -1,7 +1,5 @@
 """A copy of the node's code: that of another commit, or the present one, which may then be edited meanwhile."""
 
-from __future__ import annotations
-
 import compileall
 import io
 import shutil
@@ -28,8 +26,7 @@ def checked_out(commit: str | None) -> Iterator[Path]:
                 shutil.copytree(ROOT / name, folder / name, symlinks=True)
         else:
             with tarfile.open(fileobj=io.BytesIO(archive_of(commit))) as archive:
-                archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since 3.11.4
-                archive.extractall(folder)  # noqa: S202 - the repository's own files
+                archive.extractall(folder, filter="data")
         compileall.compile_dir(folder, quiet=1)  # or else each of its processes does it
         yield folder
 

@@ -1,7 +1,5 @@
 """The command line of the benchmarks. Each is imported only when it is used."""
 
-from __future__ import annotations
-
 import os
 from pkgutil import resolve_name
 from typing import Final

@@ -1,7 +1,5 @@
 """Meters: the CPU time and the memory of the processes of a node on this machine."""
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """What an empty block and a payment take of the disk."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

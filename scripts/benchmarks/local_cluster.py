@@ -1,7 +1,5 @@
 """A real cluster on this machine for the duration of a benchmark, with a rich account on every shard."""
 
-from __future__ import annotations
-
 import os
 import random
 import secrets
@@ -13,7 +11,7 @@ from contextlib import asynccontextmanager, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Any, Concatenate, Final, ParamSpec, TypeVar
+from typing import Any, Concatenate, Final
 
 import aiohttp
 import orjson
@@ -51,8 +49,6 @@ LOG_LINES: Final = 20
 """The lines of a node's output that are shown when it fails."""
 ETHER: Final = 10**18
 
-_Given = ParamSpec("_Given")
-_Answer = TypeVar("_Answer")
 
 _used_ports: Final[set[int]] = set()
 
@@ -71,15 +67,15 @@ class Node:
         """The ids of the processes that do the work, by name."""
         return {"node": self.pid}
 
-    def run(
+    def run[**Given, Answer](
         self,
-        ask: Callable[Concatenate[RpcClient, _Given], Awaitable[_Answer]],
-        *given: _Given.args,
-        **named: _Given.kwargs,
-    ) -> _Answer:
+        ask: Callable[Concatenate[RpcClient, Given], Awaitable[Answer]],
+        *given: Given.args,
+        **named: Given.kwargs,
+    ) -> Answer:
         """Run a coroutine function with a client of this node."""
 
-        async def connected() -> _Answer:
+        async def connected() -> Answer:
             async with connect(self.url) as client:
                 return await ask(client, *given, **named)
 

@@ -1,7 +1,5 @@
 """Gets what the benchmarks need from npm. It goes into the Python environment, and none of its scripts runs."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

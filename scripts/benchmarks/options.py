@@ -1,7 +1,5 @@
 """Options that several benchmarks share, beside those of the load test."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import click

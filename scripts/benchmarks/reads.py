@@ -4,8 +4,6 @@ Queries are about a thousand accounts that have both, as when wallets poll. Or e
 no cache can help.
 """
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

@@ -1,7 +1,5 @@
 """What every benchmark does with its results: it prints tables, saves JSON if asked to, and sets the exit status."""
 
-from __future__ import annotations
-
 import os
 import platform
 import sys
@@ -9,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from datetime import UTC, datetime
 from functools import wraps
 from pathlib import Path
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 import click
 import orjson
@@ -21,8 +19,6 @@ from cluster.commands.loadtest.report import Latency, LoadReport
 from cluster.runtime import exit_status
 
 console: Final = Console(highlight=False)
-
-_Run = TypeVar("_Run")
 
 
 class Figures(NamedTuple):
@@ -54,11 +50,11 @@ class Results:
         console.print(f"\n{title}", style="bold", markup=False)
         console.print(format_table(headings, cells, console.width), markup=False, soft_wrap=True)
 
-    def show_columns(
+    def show_columns[Run](
         self,
         title: str,
-        runs: Mapping[str, _Run],
-        rows: Mapping[str, Callable[[_Run], str | float]],
+        runs: Mapping[str, Run],
+        rows: Mapping[str, Callable[[Run], str | float]],
     ) -> None:
         """Print a table with a column for each run."""
         self.show(

@@ -1,32 +1,26 @@
 """The order of a benchmark's rounds, and their figures as one: a median with its range, or a mean of ratios."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from statistics import fmean, median, stdev
-from typing import TypeVar
-
-_Case = TypeVar("_Case")
-_Result = TypeVar("_Result")
 
 
-def run_interleaved(
-    bursts: Mapping[_Case, Callable[[], _Result]], rounds: int
-) -> dict[_Case, list[_Result]]:
+def run_interleaved[Case, Result](
+    bursts: Mapping[Case, Callable[[], Result]], rounds: int
+) -> dict[Case, list[Result]]:
     """Run each node's burst `rounds` times after a warm-up, alternating between the nodes. Return the results.
 
     Every other round runs backwards, so that a steady change of the machine's speed favours nobody. That
     speed can double within seconds, so bursts should be short.
     """
-    found: dict[_Case, list[_Result]] = {key: [] for key in bursts}
+    found: dict[Case, list[Result]] = {key: [] for key in bursts}
     for number in range(1 + rounds):
         for key in list(bursts)[:: -1 if number % 2 else 1]:
             found[key].append(bursts[key]())
     return {key: own[1:] for key, own in found.items()}
 
 
-def middle(rounds: Sequence[_Case], key: Callable[[_Case], float]) -> _Case:
+def middle[Case](rounds: Sequence[Case], key: Callable[[Case], float]) -> Case:
     """Return the round with the median figure. Of two in the middle, it is the lower one."""
     return sorted(rounds, key=key)[(len(rounds) - 1) // 2]
 

@@ -4,8 +4,6 @@ The compiler and that library have their own licences, so they are fetched from 
 they make stays beside them, in the Python environment.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 import shutil

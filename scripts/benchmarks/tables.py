@@ -4,8 +4,6 @@ Headings and long cells wrap between words. If the columns still don't fit, the 
 each of which repeats the columns that name a row.
 """
 
-from __future__ import annotations
-
 import textwrap
 from collections.abc import Sequence
 from itertools import zip_longest
@@ -54,7 +52,9 @@ def _format_row(cells: Sequence[str], widths: Sequence[int]) -> list[str]:
         for cell, size in zip(cells, widths, strict=True)
     )
     return [
-        _GAP.join([label.ljust(widths[0]), *map(str.rjust, figures, widths[1:])]).rstrip()
+        _GAP.join(
+            [label.ljust(widths[0]), *map(str.rjust, figures, widths[1:], strict=False)]
+        ).rstrip()
         for label, *figures in zip_longest(*wrapped, fillvalue="")
     ]
 

@@ -1,7 +1,5 @@
 """Throughput and latency of a new cluster, with one transaction in a request and with batches."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`scripts/write-references`, and which function writes which part of which page."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Final
 

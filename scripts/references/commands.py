@@ -1,7 +1,5 @@
 """The reference of the `quarkparsec` command: what `--help` says of each subcommand, as Markdown."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from inspect import cleandoc

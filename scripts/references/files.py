@@ -1,7 +1,5 @@
 """The references of `cluster.json`, from the docstrings of its fields, of its limits, and of genesis files."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import json

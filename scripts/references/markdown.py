@@ -3,8 +3,6 @@
 Such a part stands between `<!-- generated: NAME -->` and `<!-- /generated -->`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final

@@ -1,7 +1,5 @@
 """The tables of JSON-RPC methods. A method's text is the first paragraph of its docstring."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from quarkparsec.jsonrpc.arguments.argument import REQUIRED

@@ -1,7 +1,5 @@
 """The references of the metrics, from their catalogue, and of the alerts, from the file that Prometheus reads."""
 
-from __future__ import annotations
-
 import re
 
 import yaml

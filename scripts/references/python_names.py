@@ -1,7 +1,5 @@
 """The Python names that programs may use, and that later releases keep. promised_names.txt lists them."""
 
-from __future__ import annotations
-
 import inspect
 from collections import defaultdict
 from importlib import import_module

@@ -1,7 +1,5 @@
 """Keys and short commands for tests of locks."""
 
-from __future__ import annotations
-
 from quarkparsec.broker.lock_table import LockTable
 from quarkparsec.broker.ticket_states import Granted, Reply
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, home_key

@@ -3,8 +3,6 @@
 The numbers in test names refer to PArSEC's scenarios for its coordinator.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A broker numbers tickets, guides them, and gives up undecided ones at their deadlines."""
 
-from __future__ import annotations
-
 from quarkparsec.broker.agent import Agent, AgentStage
 from quarkparsec.broker.broker import Broker, TicketCounts
 from quarkparsec.broker.round_trips import RoundTrips

@@ -1,7 +1,5 @@
 """The locks of one shard: first the behaviour specified for PArSEC's shards, then our additions."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.broker.lock_table import LockTable

@@ -1,7 +1,5 @@
 """A decider asks its shard's locks whether it may commit."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.broker.lock_table import LockTable, Verdict

@@ -1,7 +1,5 @@
 """The locks stay consistent under random commands in any order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import cast
 

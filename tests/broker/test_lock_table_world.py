@@ -1,7 +1,5 @@
 """Across many shards, ordering by age prevents deadlocks, and the result is serializable."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from graphlib import CycleError, TopologicalSorter
 

@@ -1,7 +1,5 @@
 """The ticket machine, and its bound in the root store."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule

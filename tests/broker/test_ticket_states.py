@@ -1,7 +1,5 @@
 """The table of ticket states."""
 
-from __future__ import annotations
-
 import inspect
 from typing import get_args
 
@@ -19,7 +17,7 @@ def draw() -> str:
         if any(cell.unless for cell in row.values()):
             lines.append(["", *(_condition(cell) for cell in row.values())])
     widths = [max(map(len, column)) for column in zip(*lines, strict=True)]
-    padded = (map(str.ljust, line, widths) for line in lines)
+    padded = (map(str.ljust, line, widths, strict=False) for line in lines)
     return "\n".join("  ".join(line).rstrip() for line in padded)
 
 

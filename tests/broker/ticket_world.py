@@ -5,8 +5,6 @@ prepares on other shards, if any; then its decider's shard calls `judge` and com
 messages, so an undecided ticket at the end of a run means a deadlock.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

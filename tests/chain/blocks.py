@@ -1,7 +1,5 @@
 """Headers, summaries and blocks to test with."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock, ShardSummary

@@ -1,7 +1,5 @@
 """The text of a small genesis file, to change and break."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

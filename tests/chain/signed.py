@@ -1,7 +1,5 @@
 """Transactions as wallets sign them (eth-account), and their encoding by another codec (pyrlp)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import rlp

@@ -1,7 +1,5 @@
 """Shard blocks, summaries and root blocks: encoded, read back, refused."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Each network has one chain id, and the id identifies the network."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The root header's state root: a proof against it shows a shard's block, and the money."""
 
-from __future__ import annotations
-
 import pytest
 import rlp
 from trie import HexaryTrie

@@ -1,7 +1,5 @@
 """Shard keys from network addresses. Neighbouring networks get keys of the same shard."""
 
-from __future__ import annotations
-
 from ipaddress import IPv4Address, IPv6Address
 
 import pytest

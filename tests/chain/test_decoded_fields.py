@@ -1,7 +1,5 @@
 """A decoded transaction arrives in another process as it was."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec import msgpack
 

@@ -1,7 +1,5 @@
 """Gas schedules against py-evm and numbers worked out by hand."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

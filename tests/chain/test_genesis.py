@@ -1,7 +1,5 @@
 """Reading a genesis file: its fields, the errors in them, and the hash."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

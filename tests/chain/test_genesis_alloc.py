@@ -1,7 +1,5 @@
 """The summary of a genesis file's accounts. The accounts themselves are only read when they are needed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.chain.genesis import Alloc, digest_of, sum_up

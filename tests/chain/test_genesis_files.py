@@ -1,7 +1,5 @@
 """The genesis files that come with the node, and the contracts in them, run on the node's own EVM."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Headers against py-evm's of the Prague fork."""
 
-from __future__ import annotations
-
 from dataclasses import fields
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Legs: encoded, read back, refused; and what a header commits to."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

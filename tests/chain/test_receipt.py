@@ -1,7 +1,5 @@
 """Receipts, logs and blooms against py-evm's."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

@@ -1,7 +1,5 @@
 """Every contract, holder and slot has a row of its own, at the holder's home."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """A fingerprint follows from the structure of a block, and identifies one of its transactions."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

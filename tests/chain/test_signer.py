@@ -1,7 +1,5 @@
 """A signed transaction has the fields that were given, and is valid on only one network."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

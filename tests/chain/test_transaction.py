@@ -1,7 +1,5 @@
 """Decoding the transactions that wallets sign, and refusing all others with the messages that wallets look for."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 
@@ -340,7 +338,7 @@ def test_changed_bytes_are_refused_or_are_another_transaction(
     raw = bytes(changed)
     try:
         transaction = decode_transaction(raw, Recipient(SENDER) if trusted else None)
-    except (InvalidInput, Rejected):
+    except InvalidInput, Rejected:
         return
     assert encode(transaction) == raw
     assert transaction.hash == keccak(raw)

@@ -1,7 +1,5 @@
 """Whether a process is running."""
 
-from __future__ import annotations
-
 import os
 
 

@@ -1,7 +1,5 @@
 """The genesis file of the development network, and a launcher's ordinary options."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from cluster.configuration.genesis_file import read_genesis

@@ -5,8 +5,6 @@ listens. A port is reserved by binding an abstract socket with its number, which
 pytest's workers get the same one, nor do two runs side by side.
 """
 
-from __future__ import annotations
-
 import atexit
 import secrets
 import socket

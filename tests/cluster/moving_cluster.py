@@ -1,7 +1,5 @@
 """A cluster in one event loop. Tests can use its master directly to move shards."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """A whole cluster in one event loop, with real sockets and databases."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Iterator, Mapping, Sequence
 from contextlib import asynccontextmanager, contextmanager

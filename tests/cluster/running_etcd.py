@@ -1,7 +1,5 @@
 """A real etcd cluster of three members on loopback, whose members can be killed and paused."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

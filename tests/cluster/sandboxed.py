@@ -1,7 +1,5 @@
 """Calls for sandboxes without a cluster: init codes that run on a genesis state."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from quarkparsec.chain.creation import create_address

@@ -6,14 +6,10 @@ peers that share the loop and talk over loopback, but not for threads and other 
 least never faster than the real one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import selectors
 from collections.abc import Coroutine
-from typing import Any, Final, TypeVar
-
-Result = TypeVar("Result")
+from typing import Any, Final
 
 
 class _Selector(selectors.DefaultSelector):
@@ -37,7 +33,7 @@ class SteadyLoop(asyncio.SelectorEventLoop):
         return self._waits.idle_s
 
 
-def run_steadily(work: Coroutine[Any, Any, Result]) -> Result:
+def run_steadily[Result](work: Coroutine[Any, Any, Result]) -> Result:
     """Run a scene like `asyncio.run`, on a loop whose clock ignores the pauses of this process."""
     with asyncio.Runner(loop_factory=SteadyLoop) as runner:
         return runner.run(work)

@@ -1,7 +1,5 @@
 """Transactions between shards, in a whole cluster over real sockets, as a wallet sees them."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The files in cluster/deploy agree with the node. tests/system/platforms/test_deployments.py runs them."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import ssl

@@ -1,7 +1,5 @@
 """Prices and lifetimes on real shards, while only transactions and the operator make blocks."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager
 

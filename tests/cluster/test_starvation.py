@@ -1,7 +1,5 @@
 """A transaction that starves in a slave's pool shows at a gateway, also while no blocks come."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

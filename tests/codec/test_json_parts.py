@@ -1,7 +1,5 @@
 """The parts of a large object have exactly its fields."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 from unittest.mock import patch

@@ -1,7 +1,5 @@
 """Hexadecimal as in JSON-RPC, without Python's own leniency."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Strict RLP, compared with pyrlp, and tried with every kind of bad encoding."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@ The state is that of one shard, and the coinbase is paid after each transaction.
 Ethereum commits to, so it can be compared with any other implementation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 
@@ -102,7 +100,7 @@ def run(case: BlockCase) -> Ended:
     for index, raw in enumerate(case.transactions):
         try:
             transaction = decode_transaction(raw)
-        except (InvalidInput, Rejected):
+        except InvalidInput, Rejected:
             rejected.append(index)
             continue
         done = execute(working, transaction, KEY, block, GAS_LIMIT - used)

@@ -1,7 +1,5 @@
 """Reports how much of each suite ran, because a green run may cover only a sample."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -4,8 +4,6 @@ The transaction runs through the lanes, and its blocks are replayed. Afterwards,
 must give Ethereum's state root.
 """
 
-from __future__ import annotations
-
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.state.entry import GenesisEntry

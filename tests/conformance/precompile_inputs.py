@@ -3,8 +3,6 @@
 MODEXP's numbers have at most 1,024 bytes, the limit of EIP-7823.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Final

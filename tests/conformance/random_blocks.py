@@ -3,8 +3,6 @@
 Some transactions can't be in a block, for random reasons.
 """
 
-from __future__ import annotations
-
 import random
 from typing import Any, Final
 

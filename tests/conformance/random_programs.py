@@ -4,8 +4,6 @@ Random bytes would fail at once on every EVM. These programs get through loops o
 self-destructs, and fail only sometimes.
 """
 
-from __future__ import annotations
-
 import random
 
 from eth.vm.forks.prague.opcodes import PRAGUE_OPCODES

@@ -1,7 +1,5 @@
 """Seeds in batches, and the contracts and transactions that each seed gives."""
 
-from __future__ import annotations
-
 import random
 
 from quarkparsec.types import Recipient

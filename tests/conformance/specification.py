@@ -1,40 +1,29 @@
 """Runs Ethereum's executable specification (EELS) through its own daemon.
 
-It needs other package versions than the node, so it has its own environment, which scripts/test creates. It reports
-that it rejects a transaction, but still includes the transaction in the transactions root, which no real block would
-do.
+It reports that it rejects a transaction, but still includes the transaction in the transactions root, which no real
+block would do.
 """
-
-from __future__ import annotations
 
 import json
 import socket
 import subprocess
-import sys
 from collections.abc import Sequence
 from http.client import HTTPConnection
 from pathlib import Path
 from types import TracebackType
 from typing import Any, Self
 
-import pytest
 import rlp
 
 from tests.conformance import block_case
 from tests.conformance.block_case import AccountContents, BlockCase, Ended, Executed
+from tests.conformance.oracles import PROGRAMS
 from tests.patience import PATIENCE_S, wait_for
 from tests.runners.scene import BASE_FEE, CHAIN_ID, COINBASE
 
-FOLDER = Path(sys.prefix) / "specification" / "bin"
-PYTHON = FOLDER / "python"
-TOOL = FOLDER / "ethereum-spec-evm"
+TOOL = PROGRAMS / "ethereum-spec-evm"
 IDLE_S = 600
 """The daemon stops after this long without a request."""
-
-needed = pytest.mark.skipif(
-    not TOOL.exists(),
-    reason="no Ethereum specification: scripts/test installs it, up to Python 3.12",
-)
 
 
 class _Connection(HTTPConnection):

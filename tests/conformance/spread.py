@@ -1,18 +1,13 @@
 """How much of a large suite runs: a sample by default, all of it on request."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
-from typing import TypeVar
 
 from tests.settings import setting
 
 RUN_ALL = setting("CONFORMANCE") == "all"
 
-Case = TypeVar("Case")
 
-
-def spread(cases: Sequence[Case], *, one_in: int) -> Sequence[Case]:
+def spread[Case](cases: Sequence[Case], *, one_in: int) -> Sequence[Case]:
     """Every `one_in`-th case; every case with QUARKPARSEC_CONFORMANCE=all."""
     return cases if RUN_ALL else cases[::one_in]
 

@@ -5,8 +5,6 @@ one shard. The tip is credited after the transaction, as in lane 4, and the refe
 root over four fields. The slots of spread contracts are put together again for that.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any

@@ -5,8 +5,6 @@ The executor reports these keys when it has finished. They are checked against t
 and decide on conflicts in lane 2. If one were missing, two transactions could interfere with each other.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping
 

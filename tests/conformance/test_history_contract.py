@@ -1,7 +1,5 @@
 """On every shard, the history contract (EIP-2935) gives what the stored one gives in the executable specification."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest
@@ -12,14 +10,15 @@ from quarkparsec.state.history_contract import HISTORY_ADDRESS, HISTORY_CODE
 from quarkparsec.types import Address, Recipient, home_key
 from tests.conformance import block_case
 from tests.conformance.block_case import AccountContents, BlockCase, block_hash
+from tests.conformance.oracles import oracles_needed
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS, Wallet
-from tests.conformance.specification import Specification, needed
+from tests.conformance.specification import Specification
 from tests.reshard.shards import CHAIN, Shards
 from tests.reshard.signing import GAS, Intent
 from tests.runners.assembler import assemble
 from tests.runners.scene import CHAIN_ID, ETHER
 
-pytestmark = needed
+pytestmark = oracles_needed
 
 WALLET = Wallet("historian")
 SENDER = Recipient(WALLET.recipient)

@@ -1,7 +1,5 @@
 """Ethereum's RLPTests: each item has one encoding, and all other bytes are refused."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

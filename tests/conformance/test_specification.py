@@ -3,8 +3,6 @@
 A few hundred run by default, several thousand with QUARKPARSEC_CONFORMANCE=all. A failing seed can be replayed.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import subprocess
@@ -17,16 +15,17 @@ from quarkparsec.chain.fork import FORKS, Fork
 from quarkparsec.chain.transaction import DYNAMIC_FEE
 from tests.chain.blocks import header
 from tests.conformance.block_case import AccountContents, BlockCase, Ended, run
+from tests.conformance.oracles import PYTHON, oracles_needed
 from tests.conformance.precompile_inputs import INPUTS, draw_input
 from tests.conformance.random_blocks import SYSTEM_CONTRACTS, RandomBlock, Wallet
-from tests.conformance.specification import PYTHON, Specification, needed
+from tests.conformance.specification import Specification
 from tests.conformance.spread import rounds
 from tests.runners.assembler import assemble
 from tests.runners.evm.precompiles.modexp_inputs import encode
 from tests.runners.evm.precompiles.p256_inputs import INVALID, VALID
 from tests.runners.scene import CHAIN_ID, ETHER
 
-pytestmark = needed
+pytestmark = oracles_needed
 
 BATCH = 50
 CALL_GAS = 650_000

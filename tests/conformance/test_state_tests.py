@@ -4,8 +4,6 @@ and also if every contract is spread.
 A sample runs by default, every case with QUARKPARSEC_CONFORMANCE=all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 

@@ -5,8 +5,6 @@ The expected result is that of the newest fork in each test; the rules didn't ch
 Each transaction is decoded as a gateway does it, and judged by a real pool.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

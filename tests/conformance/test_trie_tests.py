@@ -4,8 +4,6 @@ Tests with unhashed keys are skipped if one key is a prefix of another. That nev
 are hashes or list indexes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from itertools import pairwise
 from typing import Any

@@ -1,7 +1,5 @@
 """Ethereum's own tests, from a checkout of ethereum/tests."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

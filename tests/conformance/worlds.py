@@ -3,12 +3,12 @@
 Gas is free and the coinbase isn't paid, so the comparison covers only what the EVM did.
 """
 
-from __future__ import annotations
-
+import pickle
+import subprocess
 from collections.abc import Mapping
-from typing import Any, NamedTuple, Protocol
+from pathlib import Path
+from typing import Any, NamedTuple, Protocol, Self
 
-import pytest
 from eth.constants import BLANK_ROOT_HASH
 from eth.db.atomic import AtomicDB
 from eth.vm.execution_context import ExecutionContext
@@ -22,7 +22,7 @@ from quarkparsec.runners.dispatch import execute
 from quarkparsec.state.place import Place
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Recipient, ShardId, Slot
-from tests.runners.assembler import assemble
+from tests.conformance.oracles import PYTHON
 from tests.runners.scene import CHAIN_ID, COINBASE, ETHER, KEY, Scene
 from tests.runners.scene import done as ended
 
@@ -98,70 +98,47 @@ class Ours:
 
 
 class Revm:
-    """revm through pyrevm, for one transaction only, because it keeps accessed keys warm.
+    """revm in a process of its own, as a context manager. It neither increments nonces nor creates contracts."""
 
-    Its message call neither increments the sender's nonce nor creates contracts.
-    """
+    def __enter__(self) -> Self:
+        command = [PYTHON, "-I", Path(__file__).with_name("revm_server.py")]
+        self._server = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        return self
 
-    def __init__(self, contracts: Mapping[bytes, bytes]) -> None:
-        pyrevm = self._pyrevm = pytest.importorskip("pyrevm", reason="pyrevm has no wheel here")
-        self.contracts = contracts
-        block = Scene(base_fee=0).block
-        environment = pyrevm.Env(
-            block=pyrevm.BlockEnv(
-                number=block.number,
-                coinbase=_hex(COINBASE),
-                timestamp=block.timestamp,
-                basefee=0,
-                gas_limit=block.gas_limit,
-                prevrandao=block.prevrandao,
-                difficulty=0,
-                excess_blob_gas=0,
-            ),
-            cfg=pyrevm.CfgEnv(chain_id=CHAIN_ID),
-        )
-        self.evm = pyrevm.EVM(spec_id="PRAGUE", env=environment, gas_limit=block.gas_limit)
-        self.evm.set_balance(_hex(SENDER), ETHER)
-        for recipient, code in contracts.items():
-            info = pyrevm.AccountInfo(code=code, nonce=1)
-            self.evm.insert_account_info(_hex(recipient), info)
-        self._warm_bls_precompiles()
+    def __exit__(self, *_: object) -> None:
+        self._server.communicate()
 
-    def _warm_bls_precompiles(self) -> None:
-        """This build has no BLS precompiles, so their addresses would be cold. A first call keeps them warm."""
-        looks = " ".join(f"{number} BALANCE" for number in range(0x0B, 0x12))
-        looker = b"\x77" * 20
-        info = self._pyrevm.AccountInfo(code=assemble(f"{looks} STOP"))
-        self.evm.insert_account_info(_hex(looker), info)
-        self.evm.message_call(_hex(SENDER), _hex(looker))
-
-    def send(self, sending: Sending) -> Ending:
+    def call(self, contracts: Mapping[bytes, bytes], sending: Sending) -> Ending:
+        """Execute one transaction on a new state with these contracts."""
         assert sending.to is not None
         assert not sending.access_list
-        try:
-            output = self.evm.message_call(
-                _hex(SENDER),
-                _hex(sending.to),
-                calldata=sending.data,
-                value=sending.value,
-                gas=sending.gas_limit,
-                gas_price=0,
-            )
-        except RuntimeError:  # the call failed; pyrevm doesn't return the revert data
-            output = b""
-        result = self.evm.result
-        assert result is not None
-        return Ending(
-            result.is_success,
-            max(result.gas_used, floor(sending.data)),  # pyrevm's message call ignores EIP-7623
-            bytes(output),
-            tuple(_revm_log(log) for log in result.logs) if result.is_success else (),
-            {
-                at: tuple(self.evm.storage(_hex(at), slot) for slot in SLOTS)
-                for at in self.contracts
-            },
-            {at: self.evm.get_balance(_hex(at)) for at in self.contracts},
+        ours = Scene(base_fee=0).block
+        block = {
+            "number": ours.number,
+            "coinbase": _hex(COINBASE),
+            "timestamp": ours.timestamp,
+            "basefee": 0,
+            "gas_limit": ours.gas_limit,
+            "prevrandao": ours.prevrandao,
+            "difficulty": 0,
+            "excess_blob_gas": 0,
+        }
+        call = {
+            "caller": _hex(SENDER),
+            "to": _hex(sending.to),
+            "calldata": sending.data,
+            "value": sending.value,
+            "gas": sending.gas_limit,
+            "gas_price": 0,
+        }
+        codes = {_hex(recipient): code for recipient, code in contracts.items()}
+        pickle.dump(
+            (CHAIN_ID, block, {_hex(SENDER): ETHER}, codes, call, SLOTS), self._server.stdin
         )
+        self._server.stdin.flush()
+        ending = Ending(*pickle.load(self._server.stdout))  # noqa: S301 - from our own process
+        # pyrevm's message call ignores EIP-7623.
+        return ending._replace(gas_used=max(ending.gas_used, floor(sending.data)))
 
 
 class PyEvm:
@@ -245,12 +222,3 @@ def slot(number: int) -> Slot:
 
 def _hex(data: bytes) -> str:
     return "0x" + data.hex()
-
-
-def _revm_log(log: Any) -> tuple[bytes, tuple[bytes, ...], bytes]:
-    topics, data = log.data
-    return _octets(log.address), tuple(_octets(topic) for topic in topics), bytes(data)
-
-
-def _octets(value: Any) -> bytes:
-    return bytes.fromhex(value[2:]) if isinstance(value, str) else bytes(value)

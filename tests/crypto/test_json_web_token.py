@@ -1,7 +1,5 @@
 """Only a fresh token made with the secret opens the admin port."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Keccak-256: the published vectors, and the constants that follow from it."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_OMMERS_HASH, EMPTY_TRIE_ROOT, keccak

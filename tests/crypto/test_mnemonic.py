@@ -1,7 +1,5 @@
 """A mnemonic gives the same keys as in every other wallet."""
 
-from __future__ import annotations
-
 from eth_account import Account
 
 from quarkparsec.crypto.mnemonic import TEST_MNEMONIC, derive_keys, recipient_of

@@ -1,7 +1,5 @@
 """Recovering signers, compared with eth-keys, and refusing bad signatures."""
 
-from __future__ import annotations
-
 import pytest
 from eth_keys import keys
 from hypothesis import given, settings
@@ -17,7 +15,6 @@ from quarkparsec.crypto.signatures import (
     sign,
 )
 from quarkparsec.errors import InvalidInput
-from tests.crypto.binding import BINDING
 
 MESSAGE = keccak(b"message")
 KEY = keys.PrivateKey(b"\x01" * 32)
@@ -97,7 +94,7 @@ def test_any_numbers_in_range_recover_somebody_or_are_refused(parity: int, r: in
 
 
 def test_libsecp256k1_is_never_given_too_few_bytes_or_an_unknown_parity() -> None:
-    pytest.importorskip(BINDING)
+    pytest.importorskip("btclib_secp256k1")
     parity, r, s = sign(MESSAGE, b"k" * 32)
     numbers = r.to_bytes(32) + s.to_bytes(32)
     assert recover_public_key(MESSAGE, numbers + bytes((parity,))) is not None

@@ -1,7 +1,5 @@
 """A development chain in memory whose blocks a test can audit."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from unittest import mock

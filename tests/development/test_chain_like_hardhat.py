@@ -1,7 +1,5 @@
 """Values that hardhat's node gives. tests/system/clients/test_against_hardhat.py compares with that node itself."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """The operator's limits, revert reasons and traced calls, as a client of a development chain meets them."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """The users and the tiny contracts of these tests, and how a user signs."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import rlp

@@ -1,7 +1,5 @@
 """A real development chain of four shards, and a real gateway's node, without a port, a thread or a file."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, contextmanager

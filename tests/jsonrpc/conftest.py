@@ -1,7 +1,5 @@
 """Two nodes with the blocks of history.py, and a door to each: a real chain, and the stub."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Requests to the JSON-RPC service, without a port."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine, Mapping, Sequence
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """A request for any method of a table, made from the names of its arguments."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

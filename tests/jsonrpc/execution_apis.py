@@ -4,8 +4,6 @@ Its sources say `allOf` where they mean "these fields, too", under parents that 
 own build merges them, and so does `_merge`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from functools import cache

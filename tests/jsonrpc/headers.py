@@ -1,7 +1,5 @@
 """Headers of made-up blocks: what the stub seals its epochs with."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -5,8 +5,6 @@ the words of refusals. Nothing follows from what it grants: shards that begin to
 development chain moves them at once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from quarkparsec.chain.rules import RuleChange, check_change

@@ -4,13 +4,11 @@ Its blocks are Ethereum's, so only the last headers and the state after them are
 that runs code.
 """
 
-from __future__ import annotations
-
 import dataclasses
 import json
 from collections.abc import Awaitable, Callable, Sequence
 from functools import cache
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 import msgspec
 
@@ -31,8 +29,6 @@ from tests.jsonrpc import execution_apis
 from tests.jsonrpc.door import Door
 from tests.jsonrpc.stub import StubNode
 from tests.shard.calls.cluster_in_memory import ClusterInMemory, first_stores, genesis_with
-
-Response = TypeVar("Response")
 
 CHAIN_ID: Final = 3503995874084926
 SHARD_COUNT: Final = 4
@@ -98,7 +94,7 @@ class _Router:
     async def by_number(self, number: Epoch) -> RootBlock | None:
         return self._blocks.get(number)
 
-    async def settled(self, attempt: Callable[[], Awaitable[Response]]) -> Response:
+    async def settled[Response](self, attempt: Callable[[], Awaitable[Response]]) -> Response:
         return await attempt()
 
     async def keys_of_calls(self, calls: Sequence[CallMessage]) -> list[ShardKey]:
@@ -123,7 +119,9 @@ class _Router:
     def is_connected(self, _: str) -> bool:
         return True
 
-    async def request_replica(self, _: ShardId, query: Any, kind: type[Response]) -> Response:
+    async def request_replica[Response](
+        self, _: ShardId, query: Any, kind: type[Response]
+    ) -> Response:
         answer = self.cluster.request(query)
         assert isinstance(answer, kind)
         return answer

@@ -8,8 +8,6 @@ It has no accounts and no pool, and executes nothing: whoever seals an epoch say
 of its blocks are written, read and searched by the shards' own code.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
@@ -28,12 +26,7 @@ from quarkparsec.chain.transaction import Transaction, decode_transaction
 from quarkparsec.errors import PrunedHistory, QuarkparsecError
 from quarkparsec.jsonrpc.gateway.filter_store import FilterStore
 from quarkparsec.jsonrpc.next_block import plan_after
-from quarkparsec.jsonrpc.node import (
-    ClusterView,
-    Made,
-    ShardStatus,
-    SlaveStatus,
-)
+from quarkparsec.jsonrpc.node import ClusterView, ShardStatus, SlaveStatus
 from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPositions
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from quarkparsec.primitives.store import MemoryStore, Overlay
@@ -48,7 +41,7 @@ from quarkparsec.shard.index.searching import search
 from quarkparsec.shard.index.steps import finish
 from quarkparsec.shard.queries.accounts import ReadAccount, ReadPendingNonce
 from quarkparsec.shard.queries.blocks import BlockId, MinedTransaction
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.shard.queries.table import (
     decode_query,
     encode_query,
@@ -239,12 +232,12 @@ class StubNode:
             tuple(shards), slaves, "master-0", self.cluster_health, 1, self.trouble, *network
         )
 
-    async def request(self, query: Query[Any, Result]) -> Result:
+    async def request[Result](self, query: Query[Any, Result]) -> Result:
         shard: Any = _StubShard(self, query.shard_id)
         asked = decode_query(encode_query(query))
         return read_response(query, encode_response(asked, shard))
 
-    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+    async def request_all[Result](self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         return [await self.request(query) for query in queries]
 
     async def root_blocks(self, epochs: Sequence[Epoch]) -> Sequence[RootBlock]:
@@ -267,7 +260,7 @@ class StubNode:
     async def find_transaction(self, transaction_hash: Hash32) -> MinedTransaction | None:
         return self.mined.get(transaction_hash)
 
-    async def render_view(self, items: int, view: Callable[[], Made]) -> Made:
+    async def render_view[Made](self, items: int, view: Callable[[], Made]) -> Made:
         return view()
 
     async def search(self, searches, kind):

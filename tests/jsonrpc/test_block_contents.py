@@ -1,7 +1,5 @@
 """Every view of a block has the order of execution, also if its shards take turns."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from itertools import accumulate
 

@@ -1,7 +1,5 @@
 """Fee suggestions."""
 
-from __future__ import annotations
-
 import dataclasses
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """A shard key as a network of its own, at its own chain id."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

@@ -1,7 +1,5 @@
 """URL paths: the cluster and the shard keys, and nothing else."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """A streamed block, its receipts and its logs are the same as whole ones, and come in small pieces."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

@@ -1,7 +1,5 @@
 """The tag `pending` names the next block."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.rules import RuleChange

@@ -1,7 +1,5 @@
 """The pages of the public port."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Unavailable

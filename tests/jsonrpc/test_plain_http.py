@@ -1,7 +1,5 @@
 """Only heads that can't be read in two ways are plain."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.plain_http import PlainHead, read_plain_head

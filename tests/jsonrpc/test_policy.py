@@ -1,7 +1,5 @@
 """Which HTTP requests are accepted."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.limits import RPC_BODY_BYTES_MAX

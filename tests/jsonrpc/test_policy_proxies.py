@@ -1,7 +1,5 @@
 """The client is the rightmost hop that isn't a trusted proxy."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The budget of a client."""
 
-from __future__ import annotations
-
 import random
 
 from quarkparsec.jsonrpc.limits import (

@@ -1,7 +1,5 @@
 """The memory that a server's answers may take."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

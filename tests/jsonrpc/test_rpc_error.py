@@ -1,7 +1,5 @@
 """The messages of contracts that revert."""
 
-from __future__ import annotations
-
 import eth_abi
 import pytest
 from hypothesis import given

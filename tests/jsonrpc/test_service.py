@@ -1,7 +1,5 @@
 """Bodies and their answers, byte for byte."""
 
-from __future__ import annotations
-
 import tracemalloc
 
 import orjson

@@ -1,7 +1,5 @@
 """Every input gets an answer, and it is never "internal error"."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

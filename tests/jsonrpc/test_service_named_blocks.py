@@ -1,7 +1,5 @@
 """Requests wait for the blocks just beyond the head that they name."""
 
-from __future__ import annotations
-
 from unittest.mock import AsyncMock
 
 import pytest

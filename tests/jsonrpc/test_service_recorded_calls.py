@@ -4,8 +4,6 @@ Simulated blocks have no state root here, so their hashes differ. geth also coun
 error, only the code is compared.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest

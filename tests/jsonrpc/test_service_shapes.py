@@ -1,7 +1,5 @@
 """Every answer matches its schema in execution-apis, without additional fields if the schema forbids them."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.jsonrpc import execution_apis

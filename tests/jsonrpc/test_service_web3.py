@@ -1,7 +1,5 @@
 """web3.py, an unmodified wallet library, understands every answer."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

@@ -17,8 +17,7 @@ from tests.serializability.violation import blame
 
 DIFFERENT = Symptom("machine code and Python differ")
 
-HEAD = """from __future__ import annotations
-from quarkparsec.kernels.subset import *
+HEAD = """from quarkparsec.kernels.subset import *
 TEXT = b"constant"
 class Pair(Record):
     number: int

@@ -1,7 +1,5 @@
 """A network between the engines that reorders, splits and repeats messages."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any, Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Short names for values that the tests of the engines often need."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ They read eagerly and lazily, write, fail, raise errors, and sometimes access ke
 computes the expected results one transaction at a time, without the engines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from hashlib import blake2b
 from random import Random

@@ -1,7 +1,5 @@
 """An executor: when it runs, what it may access, and that a failed transaction has no effect."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

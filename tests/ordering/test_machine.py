@@ -1,7 +1,5 @@
 """The engines together reach the state of the serial run, even if messages are reordered or repeated."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """All replicas get the same results from the same candidates, with any timing, hash seed or number of executors."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Labels: contradictions are refused, and a join covers both labels."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

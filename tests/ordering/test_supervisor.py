@@ -1,7 +1,5 @@
 """The supervisor assigns executors at once, and lets the lowest fingerprints run first."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The timeline, rule by rule: locks, reads, writes, and what is kept."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

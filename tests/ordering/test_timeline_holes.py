@@ -3,8 +3,6 @@
 The bugs are those of Anoma's v0.2 specification. Each class replaces one of our rules with the published one.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The worker: its acknowledgements, the order that it gives, and its watermarks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The order of candidates depends only on the seed and their contents, and keeps each sender's nonces in order."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """The size of the cache is limited."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

@@ -1,7 +1,5 @@
 """Work only takes its share of the time."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

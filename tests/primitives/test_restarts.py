@@ -1,7 +1,5 @@
 """A killed process restarts at once. One that fails waits longer each time, until it has been healthy for a while."""
 
-from __future__ import annotations
-
 import itertools
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """The store in memory against a dict: random batches, reads, scans and snapshots."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule
 

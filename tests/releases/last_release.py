@@ -26,10 +26,9 @@ def check_out(folder, commit):
     command = ["git", "archive", commit, "cluster", "quarkparsec", "genesis", "scripts"]
     try:
         packed = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
-    except (FileNotFoundError, subprocess.CalledProcessError):
+    except FileNotFoundError, subprocess.CalledProcessError:
         HISTORY.skip(f"commit {commit[:8]}")
     with tarfile.open(fileobj=io.BytesIO(packed)) as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(folder)  # noqa: S202
+        archive.extractall(folder, filter="data")
     compileall.compile_dir(folder, quiet=1)  # or else each of twelve processes does it
     return folder

@@ -53,7 +53,7 @@ def holds(was, now):
     if isinstance(was, dict) and isinstance(now, dict):
         return all(name in now and holds(was[name], now[name]) for name in was)
     if isinstance(was, list) and isinstance(now, list):
-        return len(was) == len(now) and all(map(holds, was, now))
+        return len(was) == len(now) and all(map(holds, was, now, strict=True))
     return was == now and type(was) is type(now)
 
 

@@ -120,7 +120,7 @@ def main():
     for name in sys.stdin.read().split():
         try:
             resolve(name)
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             continue
         lines = lines_of_uses(name) if "--uses" in sys.argv else [describe(name)]
         sys.stdout.writelines(f"{line}\n" for line in lines)

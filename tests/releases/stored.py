@@ -118,8 +118,7 @@ MINT_FOR_PERMIT2 = f"0x4f5aaaba{int(PERMIT2, 16):064x}{5:064x}"
 def unpack(name, folder):
     """The data directory of a stored chain; it doesn't exist if the chain is a backup."""
     with tarfile.open(FOLDER / f"{name}.tar.xz") as archive:
-        archive.extraction_filter = getattr(tarfile, "data_filter", None)  # since Python 3.11.4
-        archive.extractall(folder)  # noqa: S202
+        archive.extractall(folder, filter="data")
     return folder / "data"
 
 

@@ -1,8 +1,6 @@
 """A group of three replicas under a small master, with crashes, power cuts, and messages that are lost, repeated and
 late. The master commits a number only after the leader has sealed it."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any, Final
 

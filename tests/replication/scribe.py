@@ -1,7 +1,5 @@
 """A shard's machine reduced to its disk: it seals numbers, and commits them when it is told to."""
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.codec import rlp

@@ -1,7 +1,5 @@
 """A leader that is cut off from its secondaries gives way, and one that was only paused goes on."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Unavailable

@@ -1,7 +1,5 @@
 """The new half of a split shard must not be on one disk only."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.primitives.effects import Effects, Tick

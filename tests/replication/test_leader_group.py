@@ -1,7 +1,5 @@
 """Replicas agree, and nothing that was committed is lost, whatever a minority does."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.replication.group import Group

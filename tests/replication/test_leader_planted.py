@@ -1,7 +1,5 @@
 """The simulated group finds each of these mistakes in a scripted scenario, which passes without it."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

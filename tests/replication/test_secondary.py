@@ -1,7 +1,5 @@
 """A secondary confirms only what it has written, and keeps a block that may be committed."""
 
-from __future__ import annotations
-
 from itertools import product
 
 import pytest

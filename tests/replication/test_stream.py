@@ -1,7 +1,5 @@
 """What a leader tells and sends a secondary."""
 
-from __future__ import annotations
-
 from quarkparsec.replication.stream import (
     KEPT_WRITES_MS,
     REPLICA_SILENCE_MS,

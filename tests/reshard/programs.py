@@ -5,8 +5,6 @@ difference shows. Contracts call and inspect all accounts of the genesis, wherev
 created later.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from hypothesis import strategies as st

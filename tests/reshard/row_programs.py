@@ -4,8 +4,6 @@ A program is a list of steps, two bytes each: what to do, and with which account
 stored, logged and returned, so that any difference shows.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

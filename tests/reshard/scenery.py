@@ -4,8 +4,6 @@ cases.
 The keys are small numbers. One shard holds all of them, each of two shards holds every other one, and so on.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.creation import create2_address

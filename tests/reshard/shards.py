@@ -3,8 +3,6 @@
 They store their blocks as a real shard does, and remember nothing else from one round to the next.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from random import Random
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Transactions from any account. A shard trusts the given sender, so tests can put accounts anywhere."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.chain.chain_ids import key_chain_id

@@ -1,7 +1,5 @@
 """With `contract_calls: same_key`, code under another key is a stub, before a split and after it."""
 
-from __future__ import annotations
-
 from unittest.mock import patch
 
 import pytest

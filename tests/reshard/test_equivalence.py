@@ -1,7 +1,5 @@
 """A transaction has the same result before a split, after it, and at every point of the sweep."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """Neither half of a split shard executes an old transaction again, whatever key it was signed for."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from unittest.mock import patch
 

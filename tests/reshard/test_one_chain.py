@@ -1,8 +1,6 @@
 """Sharding can't be told from one node: random programs give the same results on any number of shards,
 whether or not their contracts are spread."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import HealthCheck, example, given, settings
 from hypothesis import strategies as st

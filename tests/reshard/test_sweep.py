@@ -1,7 +1,5 @@
 """The sweep leaves each half with only its own entries, in bounded pieces that are the same on every replica."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """The root log without etcd: a dictionary, and masters that follow it."""
 
-from __future__ import annotations
-
 from quarkparsec.primitives.store import MemoryStore, WriteBatch
 from quarkparsec.root.failover.master_failover import (
     BeginLog,

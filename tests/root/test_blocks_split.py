@@ -1,7 +1,5 @@
 """A root block that splits the shards."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """The filter of the directory passes every contract, and few other recipients."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import keccak

@@ -1,7 +1,5 @@
 """Where contracts live: the first registration counts, and the root chain is enough to rebuild the directory."""
 
-from __future__ import annotations
-
 import msgspec
 from hypothesis import given
 from hypothesis import strategies as st

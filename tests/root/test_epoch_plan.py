@@ -1,7 +1,5 @@
 """The master's decisions before an epoch starts."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from quarkparsec.chain.block import RootBlock

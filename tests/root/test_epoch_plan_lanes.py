@@ -1,7 +1,5 @@
 """Which lane comes next, and which shards must take part in it."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import keccak

@@ -1,7 +1,5 @@
 """The leading master knows who is there, and since when somebody isn't."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

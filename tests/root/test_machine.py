@@ -1,7 +1,5 @@
 """The master's side of the epoch protocol."""
 
-from __future__ import annotations
-
 from typing import Any, get_args
 
 import pytest

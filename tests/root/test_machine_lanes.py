@@ -1,7 +1,5 @@
 """The master between lanes: which shards take part, which lane comes next, and who gets which tickets."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.broker.ticket_machine import TICKETS_RESERVED, numbers

@@ -1,7 +1,5 @@
 """The master gives shards and their copies the hashes that they ask for, however long the root chain is."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

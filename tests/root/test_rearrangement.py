@@ -1,7 +1,5 @@
 """Operators ask the master for more shards, other slaves, or a shard on another slave."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """An entry of the root log brings another master's database to the same state, whatever its size."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

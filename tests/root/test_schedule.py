@@ -1,7 +1,5 @@
 """When the next epoch opens, and which shards take part."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

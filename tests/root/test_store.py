@@ -1,7 +1,5 @@
 """The root chain on disk."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Corrupt

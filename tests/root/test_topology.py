@@ -1,7 +1,5 @@
 """Which slave holds which shard."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

@@ -1,7 +1,5 @@
 """A root machine that tests drive step by step. The test plays the shards, with consistent blocks."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

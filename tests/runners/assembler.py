@@ -1,7 +1,5 @@
 """Assembles EVM programs for tests, in the syntax of the benchmarks' assembler."""
 
-from __future__ import annotations
-
 from benchmarks.assembler import assemble as assemble
 from benchmarks.assembler import push as push
 

@@ -1,7 +1,5 @@
 """A state in dicts, on which tests open journals."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import rlp

@@ -3,8 +3,6 @@
 After the name and a colon, there can be anything that the function wants to read from the code.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A token for tests. Balances are rows, so each is where its owner lives. There is no access control."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.rows import RowPlace, row_of

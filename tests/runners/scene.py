@@ -1,7 +1,5 @@
 """One shard with a rich sender. Tests execute transactions on it."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any
 

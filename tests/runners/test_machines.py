@@ -1,7 +1,5 @@
 """Which machine runs a contract, and who may create contracts for it."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.creation import create_address

@@ -1,7 +1,5 @@
 """Predictions: the words that a call reads follow from its own, and from what another call of the function read."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

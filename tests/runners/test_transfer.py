@@ -1,7 +1,5 @@
 """The fast path for transfers has the same result as the EVM."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """The entries of old blocks replay as they are, also those that were given up."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.runners.dispatch import execute

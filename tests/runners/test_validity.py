@@ -1,7 +1,5 @@
 """A transaction that can't be in a block is refused with geth's message, and changes nothing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """scripts/environment.py in a small project, whose only package is a wheel in a folder. Nothing is downloaded."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil
@@ -251,7 +249,7 @@ def test_what_a_link_leads_to_is_never_emptied(installed: Project) -> None:
 def test_an_unsupported_python_hands_over_to_one_on_the_path(project: Project) -> None:
     path = project.root / "bin"
     path.mkdir()
-    assert "3.11 to 3.14, but this is 3.99" in project.error(PRETEND="3.99", PATH=str(path))
+    assert "needs Python 3.14, but this is 3.99" in project.error(PRETEND="3.99", PATH=str(path))
     assert not project.venv.exists()
     (path / f"python{environment.RUNNING}").symlink_to(PYTHON)
     assert project.run(PRETEND="3.99", PATH=str(path)).endswith("ran\n")

@@ -1,7 +1,5 @@
 """The generated parts of the manual are what the code says today."""
 
-from __future__ import annotations
-
 import re
 from importlib import import_module
 

@@ -11,8 +11,6 @@ may be serializable, but not strictly.
     G2             any other cycle: write skew
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 

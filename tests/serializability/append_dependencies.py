@@ -4,8 +4,6 @@ The longest version that was read gives the order of a list's values; every othe
 that were never read come last. A transaction with an unknown outcome counts only if one of its writes was read.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from itertools import pairwise

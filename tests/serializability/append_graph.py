@@ -6,8 +6,6 @@ rw  the first did not see what the second wrote      (an anti-dependency)
 rt  the first had ended when the second started      (real time)
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from collections.abc import Collection, Iterator
 from enum import StrEnum

@@ -10,8 +10,6 @@ unknown, it takes effect at any time after its start, or never. A read of a past
 take effect at any time before its end.
 """
 
-from __future__ import annotations
-
 import math
 from enum import Enum
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """A store that executes one transaction at a time, and correct histories of its clients."""
 
-from __future__ import annotations
-
 import random
 from collections import defaultdict
 from collections.abc import Iterator

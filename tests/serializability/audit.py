@@ -1,7 +1,5 @@
 """Runs all checks on a history, epoch by epoch, during a simulation or from databases."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -6,8 +6,6 @@ contract's own shard. The coinbase's balance includes what the cluster still owe
 spread contract is that of its parts.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

@@ -6,17 +6,13 @@ one and there is no cycle. `find_cycle` checks the same without fingerprints, on
 cross-check.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Mapping, Set
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from quarkparsec.types import ShardId
 from tests.serializability.recording import Access
 from tests.serializability.step import Place
 from tests.serializability.violation import require
-
-Node = TypeVar("Node", bound=Hashable)
 
 
 class _History(NamedTuple):
@@ -55,7 +51,7 @@ class ConflictGraph:
             self.edges.setdefault(earlier, set()).add(place)
 
 
-def find_cycle(edges: Mapping[Node, Set[Node]]) -> list[Node]:
+def find_cycle[Node: Hashable](edges: Mapping[Node, Set[Node]]) -> list[Node]:
     """A cycle as a list of nodes, or an empty list."""
     done: set[Node] = set()
     for root in edges:

@@ -3,8 +3,6 @@
 Given the cluster's transactions in fingerprint order, it must give the same results.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final, NamedTuple
 

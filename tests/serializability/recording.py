@@ -4,8 +4,6 @@ It names things as locks do (`quarkparsec.wire.borrowing`): a recipient, or reci
 locks cover: also changes that were rolled back, and accounts that the EVM only touched in passing.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.state.entry import Entry

@@ -4,8 +4,6 @@ It calls the product's functions in the same order as `quarkparsec.shard.blocks.
 each.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.block import ShardBlock

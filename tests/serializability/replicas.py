@@ -1,7 +1,5 @@
 """Reference copies of the shards. They only execute committed blocks, in order, from genesis."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from typing import Final

@@ -1,7 +1,5 @@
 """The history of a simulated cluster with the small workload. Tests plant faults in it."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import NamedTuple
 

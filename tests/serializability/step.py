@@ -1,7 +1,5 @@
 """The steps of a history. A step is what one shard did at one position of the cluster's serial order."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.chain.legs import Credit, TicketLeg

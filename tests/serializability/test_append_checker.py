@@ -1,7 +1,5 @@
 """The checker finds planted anomalies, and reports none in correct histories."""
 
-from __future__ import annotations
-
 import random
 from typing import NamedTuple
 

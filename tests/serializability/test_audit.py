@@ -1,7 +1,5 @@
 """An audit accepts a correct history, and finds the error in an altered one."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -1,7 +1,5 @@
 """Every difference between the cluster and a plain chain is found."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

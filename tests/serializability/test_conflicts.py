@@ -1,7 +1,5 @@
 """The conflict graph accepts serial orders and finds those that aren't."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 import pytest

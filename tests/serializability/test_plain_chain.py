@@ -1,7 +1,5 @@
 """The plain chain charges what the cluster charges."""
 
-from __future__ import annotations
-
 from quarkparsec.types import ShardId
 from tests.serializability.plain_chain import PlainChain
 from tests.serializability.small_history import history

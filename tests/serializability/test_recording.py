@@ -1,7 +1,5 @@
 """What a recording journal records."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from quarkparsec.shard.blocks.genesis import open_shard

@@ -1,7 +1,5 @@
 """Blocks are executed again leg by leg, at their positions in the serial order."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from quarkparsec.types import RECIPIENT_BYTES, Lane
 from tests.serializability.small_history import history

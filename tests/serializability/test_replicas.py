@@ -1,7 +1,5 @@
 """Replicas reach the states in the root chain, and notice money in the wrong place."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import EMPTY_HASH

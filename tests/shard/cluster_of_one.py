@@ -3,8 +3,6 @@
 If the genesis has more shards, the test plays them too; this is shard 0.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.chain.block import ShardSummary

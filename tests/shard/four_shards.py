@@ -1,7 +1,5 @@
 """Four shards with ready-made accounts, for tests of lanes and blocks. `rounds.py` runs and checks their rounds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from random import Random
 from typing import Any, Final

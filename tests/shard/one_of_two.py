@@ -1,7 +1,5 @@
 """A shard machine that hears from a second shard, which the test plays."""
 
-from __future__ import annotations
-
 from quarkparsec.types import Epoch, ShardId
 from quarkparsec.wire import epoch as wire
 from quarkparsec.wire import lanes

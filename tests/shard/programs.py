@@ -1,7 +1,5 @@
 """Contracts and init codes for tests with several shards."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.types import Recipient

@@ -4,8 +4,6 @@ Each item is encoded alone in a message, so any order is possible. When no messa
 next repetition.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from random import Random
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """What must happen before a stopped shard restarts."""
 
-from __future__ import annotations
-
 import errno
 
 import pytest

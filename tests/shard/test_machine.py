@@ -1,7 +1,5 @@
 """A shard's side of the epoch protocol."""
 
-from __future__ import annotations
-
 from typing import get_args
 
 import pytest

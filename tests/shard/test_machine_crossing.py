@@ -1,7 +1,5 @@
 """Shard 0 of two in lanes 2 and 3. The test plays the master and the other shard."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.legs import Credit, CreditsFrom

@@ -1,7 +1,5 @@
 """A transaction that has waited for its lifetime never runs, whatever happens next."""
 
-from __future__ import annotations
-
 from quarkparsec.operator_limits import DEFAULT_LIMITS
 from tests.shard.cluster_of_one import ALICE, joined, summary_of
 

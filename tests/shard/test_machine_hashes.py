@@ -1,7 +1,5 @@
 """A shard that joins gets all hashes that the history contract can ask for, and no more than it lacks."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.rules import encode_rules

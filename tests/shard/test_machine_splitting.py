@@ -1,7 +1,5 @@
 """A shard that the root chain splits."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.block import SWEEP_BEGINS, SWEPT

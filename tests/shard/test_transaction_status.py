@@ -1,7 +1,5 @@
 """The status of a transaction in every state of the shard's machine. This is shard 0 of two."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Four shards on which everybody uses one contract with portable code."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.transaction import Transaction

@@ -135,7 +135,7 @@ class Sequence:
             self.chain.oldest = max(self.chain.oldest, allowed)
         try:
             status = self.running.round(self.now_s)
-        except (Unavailable, BehindBackup, InvalidInput):
+        except Unavailable, BehindBackup, InvalidInput:
             return None
         require(not self.is_behind, "a cluster that is behind its backup has taken the place over")
         require(

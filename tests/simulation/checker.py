@@ -10,8 +10,6 @@ The cluster is compared with reference replicas, which execute the committed blo
 - A shard at root block e has exactly the state that root block e names.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final, Protocol
 

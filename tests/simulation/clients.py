@@ -1,7 +1,5 @@
 """The clients of a simulated cluster. They resend each transaction until it has a receipt."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import TYPE_CHECKING, Final

@@ -3,8 +3,6 @@
 Arguments are 32-byte words. They call, pay and read accounts in all shards.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.types import Recipient

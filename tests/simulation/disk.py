@@ -5,8 +5,6 @@ as whole batches. `tests/system/faults/test_power_of_a_store.py`
 checks that LevelDB on ext4 ends in one of these `outcomes`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from random import Random

@@ -1,7 +1,5 @@
 """The faults of one run. Their rates are drawn for each seed, so one fault doesn't always hide another's bugs."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from random import Random
 

@@ -5,8 +5,6 @@ directory, which takes time to answer. They learn of root blocks late and severa
 they learn only of the last one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial

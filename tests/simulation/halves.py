@@ -4,8 +4,6 @@ The copy is atomic and survives a power cut. Sweeping and deleting work in small
 need several of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial

@@ -4,8 +4,6 @@ While greedy clients are active, the clocks that measure execution run fast. The
 doesn't change the rest of the run.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from random import Random
 from typing import Final

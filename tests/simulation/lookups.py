@@ -7,8 +7,6 @@ do, because the master tells them first. A slave answers as in `cluster/slave/pr
 Activities are generators that yield the milliseconds until their next step.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator, Mapping
 from random import Random
 from typing import TYPE_CHECKING, Any, Final
@@ -88,17 +86,17 @@ class Lookups:
             if checker.committed.get(transaction.hash) == checker.roots[-1].number:
                 self._go_on(self._look_soon(transaction.hash))
 
-    def _look_soon(self, transaction_hash: Hash32) -> Generator[int, None, None]:
+    def _look_soon(self, transaction_hash: Hash32) -> Generator[int]:
         yield self._random.randint(0, self._world.faults.delay_ms_max)
         yield from self._look_for(transaction_hash)
 
-    def _look_around(self) -> Generator[int, None, None]:
+    def _look_around(self) -> Generator[int]:
         hashes = [each.hash for each in self._world.clients.transactions]
         while True:
             yield self._random.randint(1, self._interval_ms)
             yield from self._look_for(self._random.choice(hashes))
 
-    def _move_around(self) -> Generator[int, None, None]:
+    def _move_around(self) -> Generator[int]:
         while True:
             yield self._random.randint(1, self._move_interval_ms)
             self._follow_splits()
@@ -113,7 +111,7 @@ class Lookups:
         for name in self._heard:
             self._go_on(self._hear(name, self._topology, late_ms.get(name, 0)))
 
-    def _hear(self, name: str, topology: Topology, late_ms: int) -> Generator[int, None, None]:
+    def _hear(self, name: str, topology: Topology, late_ms: int) -> Generator[int]:
         yield late_ms
         if topology.version > self._heard[name].version:
             self._heard[name] = topology
@@ -130,7 +128,7 @@ class Lookups:
         """Begin a search for a transaction."""
         self._go_on(self._look_for(transaction_hash, WHERE))
 
-    def _look_for(self, transaction_hash: Hash32, query: Any = None) -> Generator[int, None, None]:
+    def _look_for(self, transaction_hash: Hash32, query: Any = None) -> Generator[int]:
         """Search as the gateway's `find` and `find_status` do."""
         self._follow_splits()
         self._world.master.step(Hurry())

@@ -1,8 +1,6 @@
 """The network of a simulated cluster. It loses, repeats, delays and reorders messages; links can fail in one
 direction."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 

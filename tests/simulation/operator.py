@@ -1,7 +1,5 @@
 """The operator of a simulated cluster. It keeps asking to double the shards until the master agrees."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from random import Random
 from typing import TYPE_CHECKING, Any, Final

@@ -1,7 +1,5 @@
 """All planted bugs of the simulated cluster, and the scenario in which the checkers must find each."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.simulation import sabotage as machines

@@ -4,8 +4,6 @@ Writes and jobs run one after another and take time. A crash can therefore come 
 write, between the write and its confirmation, or in the middle of an epoch. Messages are encoded as on the wire.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final

@@ -4,8 +4,6 @@ It walks through the slots of an oracle on another shard. Each step follows from
 that the step before has found. So a run finds one step at a time, and says nothing about the next epoch.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.types import Recipient, Slot

@@ -1,7 +1,5 @@
 """Machines with one planted bug each. The checkers must find every one."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any
 
@@ -55,8 +53,8 @@ class CommitsBeforePersisting(Root):
         after = super()._store_if_sealed(now)
         if isinstance(after, root_states.WritingRootBlock):
             before, self._head = self._head, after.block
-            for shard in self._shards:
-                order = commit_order(self._head, self.term, shard.shard_id)
+            for placed in self._shards:
+                order = commit_order(self._head, self.term, placed.shard_id)
                 self._effects.send(order)
             self._head = before
         return after

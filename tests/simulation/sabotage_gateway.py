@@ -1,7 +1,5 @@
 """Planted bugs in the gateway's decisions."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Planted bugs that replace single functions, most of them in lanes 2 and 3."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Planted bugs around rows. Traffic with tokens must expose them."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.shard.lanes import run as lane_run

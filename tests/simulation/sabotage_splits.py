@@ -1,7 +1,5 @@
 """Planted bugs in splits: machines with one bug each, and replacements of single functions."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Planted bugs around spread contracts. Traffic with a spread token must expose them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Planted bugs that lose nothing but starve some clients. Only `waits` finds them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.shard.txpool.pool import Pool

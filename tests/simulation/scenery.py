@@ -1,7 +1,5 @@
 """The genesis of a simulated cluster, and its first disks."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A small workload on four shards, with every kind of leg."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Final
 

@@ -1,7 +1,5 @@
 """A small workload during which two shards split into four and are swept over several blocks."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Final
 

@@ -6,8 +6,6 @@ Payments of nothing to the empty parts delete them, and later calls create them 
 to 0, in every root block, and all results are those of one plain chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from itertools import count

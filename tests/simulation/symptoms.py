@@ -1,7 +1,5 @@
 """The violation that each planted bug must cause, in its scenario."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.errors import Corrupt, InvariantBroken

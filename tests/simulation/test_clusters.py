@@ -134,7 +134,7 @@ def test_a_fault_of_the_node_makes_no_block_invalid(monkeypatch, error):
     with pytest.raises(ExecutionFault, match=reason):
         judged(evidence)
     with pytest.raises(ExecutionFault, match=reason):
-        list(map(replay.follow, world.checker.roots[1:], world.checker.roots))
+        list(map(replay.follow, world.checker.roots[1:], world.checker.roots, strict=False))
     assert findings.count == 0
 
 

@@ -1,7 +1,5 @@
 """Each process crashes at each of its steps during a small workload, and the cluster recovers."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

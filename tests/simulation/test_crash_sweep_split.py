@@ -4,8 +4,6 @@ Afterwards there are two shards or four, never a mixture, and every transaction 
 because a master that crashes may forget a split that it has accepted.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

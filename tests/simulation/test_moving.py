@@ -1,8 +1,6 @@
 """Each process crashes at each of its steps while a shard moves or a slave is drained. The move happens completely or
 not at all."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Set
 from random import Random
 from typing import Any, Final

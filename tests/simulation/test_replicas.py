@@ -3,8 +3,6 @@
 QUARKPARSEC_SIMULATION_SEEDS=2000 runs that many seeds instead of a few.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from tests.settings import amount

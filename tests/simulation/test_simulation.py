@@ -3,8 +3,6 @@
 QUARKPARSEC_SIMULATION_SEEDS=20000 runs that many seeds instead of 60. Add a failing seed to seeds/.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 5 on slow hosts, and instead of 4 with faults.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 

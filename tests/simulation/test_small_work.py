@@ -1,7 +1,5 @@
 """The small workload covers every kind of leg."""
 
-from __future__ import annotations
-
 from tests.simulation.faults import Faults
 from tests.simulation.small_work import SEED, has_everything, work
 from tests.simulation.world import Machines, World

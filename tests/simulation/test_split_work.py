@@ -1,7 +1,5 @@
 """The small workload covers every kind of leg during a split."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.block import SWEPT, RootBlock
 from quarkparsec.chain.legs import ExecutionLeg, WriteSet
 from tests.simulation.faults import Faults

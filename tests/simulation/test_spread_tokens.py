@@ -4,8 +4,6 @@ and splits. Each result is that of one plain chain, so every call after a pause 
 QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 6.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

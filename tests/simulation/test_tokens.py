@@ -3,8 +3,6 @@
 QUARKPARSEC_SIMULATION_SEEDS runs that many seeds instead of 30.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """An accepted transaction survives one host after the other. Each part of the argument for that is needed."""
 
-from __future__ import annotations
-
 import inspect
 import sys
 import textwrap

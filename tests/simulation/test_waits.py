@@ -1,7 +1,5 @@
 """`waits` notices when a shard never takes a payment, or when the master never lets the shard participate."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

@@ -4,8 +4,6 @@ One account creates the token, and everybody mints, pays and collects. Some call
 call them. The token's numbers always add up to 0, in every root block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 from random import Random

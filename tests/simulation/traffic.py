@@ -3,8 +3,6 @@
 They pay and call anybody, on any shard. The results must be those of a single plain chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from random import Random
 from typing import Final, NamedTuple

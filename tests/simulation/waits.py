@@ -12,8 +12,6 @@ The payment's fee cap must cover the base fee. Full blocks don't count, because 
 and creations aren't checked, because they may wait for locks.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Final
 

@@ -5,8 +5,6 @@ such a walk needs. A spread table is walked by its own code. Unspread tables, on
 contract that calls them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Final

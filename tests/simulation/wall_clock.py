@@ -3,8 +3,6 @@
 These are steps, which a master follows. tests/simulation/clocks has jumps.
 """
 
-from __future__ import annotations
-
 from random import Random
 from typing import TYPE_CHECKING, Final
 

@@ -1,7 +1,5 @@
 """Accounts with keys, and the transactions that they sign: type 2, or type 4 if there are authorizations."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Final
 

@@ -5,8 +5,6 @@ any PYTHONHASHSEED. In the first phase, anything can go wrong: crashes, power cu
 lost, late, repeated or reordered messages. Then the faults end, and every transaction must be executed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence, Set
 from dataclasses import dataclass
 from functools import cached_property, partial

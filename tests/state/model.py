@@ -1,7 +1,5 @@
 """A shard's state as plain dicts, which tests compare with the real state."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 

@@ -1,7 +1,5 @@
 """Opens a shard state for tests."""
 
-from __future__ import annotations
-
 from hypothesis import strategies as st
 
 from quarkparsec.primitives.store import MemoryStore, Store, prefix_stop

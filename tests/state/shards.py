@@ -3,10 +3,8 @@
 One shard never borrows anything. It is the node that all shards together must be like.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 from quarkparsec.primitives.store import MemoryStore
 from quarkparsec.state.account import Account
@@ -29,8 +27,6 @@ from quarkparsec.types import (
 from quarkparsec.wire.borrowing import EntryCopy, Need, code_key_of, is_slot
 from tests.state.opening import working_on
 from tests.state.words import GENESIS_HASH
-
-T = TypeVar("T")
 
 ATTEMPTS_MAX: Final = 30
 
@@ -57,7 +53,7 @@ class Shards:
 
     # --- transactions
 
-    def run(self, frame_key: ShardKey, program: Callable[[Journal], T]) -> T:
+    def run[T](self, frame_key: ShardKey, program: Callable[[Journal], T]) -> T:
         """Run a program as one transaction, again and again until it has everything that it needs."""
         working, needs = self.working[self.of(frame_key)], dict[bytes, Need]()
         journal = working.journal

@@ -1,7 +1,5 @@
 """The encoding of accounts is strict: each account has exactly one."""
 
-from __future__ import annotations
-
 import pytest
 import rlp
 from hypothesis import given

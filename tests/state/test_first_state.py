@@ -1,7 +1,5 @@
 """A first state has the rows that sealing its accounts gives, however it is cut into pieces."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import pytest

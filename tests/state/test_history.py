@@ -1,7 +1,5 @@
 """Reverse diffs, compared with a record of all earlier values."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

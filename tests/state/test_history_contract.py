@@ -1,7 +1,5 @@
 """The slots of the history contract are those of a ring into which every block has written its parent's hash."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import keccak

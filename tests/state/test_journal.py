@@ -1,7 +1,5 @@
 """The journal: what a rollback undoes, what remains, and which key a new entry gets."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Whatever transactions do to accounts of all shards, the result is that of a node with a single journal."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

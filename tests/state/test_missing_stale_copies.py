@@ -1,7 +1,5 @@
 """A shard remembers what it has last seen of other shards' contracts."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT, keccak

@@ -1,7 +1,5 @@
 """A long row of fetches gets pages of a contract's storage, with the words that single fetches would get."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

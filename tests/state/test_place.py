@@ -1,7 +1,5 @@
 """The place of a database: its shard and the shard count."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Corrupt, InvariantBroken

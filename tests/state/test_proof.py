@@ -1,7 +1,5 @@
 """Proofs of accounts and storage words, checked by an independent verifier."""
 
-from __future__ import annotations
-
 import pytest
 import rlp
 

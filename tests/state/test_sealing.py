@@ -1,7 +1,5 @@
 """Sealing turns changes into rows: what is deleted, and what the history records."""
 
-from __future__ import annotations
-
 from quarkparsec.primitives.store import MemoryStore, prefix_stop
 from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.shard_state import ShardState

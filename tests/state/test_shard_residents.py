@@ -1,7 +1,5 @@
 """Which entries of a shard are accounts that live there, and which only say where a contract lives."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import pytest

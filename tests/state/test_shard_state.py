@@ -1,7 +1,5 @@
 """A shard's state, rule by rule. test_shard_state_model.py runs random epochs."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path

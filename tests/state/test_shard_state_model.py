@@ -1,7 +1,5 @@
 """Random epochs have the same results on the real state and on plain dicts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from copy import deepcopy
 

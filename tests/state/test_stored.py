@@ -1,7 +1,5 @@
 """A database with missing or malformed rows is corrupt."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.codec import rlp

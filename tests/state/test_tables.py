@@ -1,7 +1,5 @@
 """The tables don't overlap."""
 
-from __future__ import annotations
-
 from itertools import permutations
 
 from quarkparsec.shard.blocks import rows as block_rows

@@ -1,7 +1,5 @@
 """How an entry looks under another key, and in the other half after a split."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT, keccak

@@ -3,8 +3,6 @@
 There are four shards. Transactions run in shard 1. VISITOR's home is shard 2.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import pytest

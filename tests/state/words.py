@@ -1,7 +1,5 @@
 """Short names for values that the tests of the state often need."""
 
-from __future__ import annotations
-
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.state.account import DELEGATION_PREFIX, Account
 from quarkparsec.state.place import Place

@@ -4,16 +4,14 @@ A rule that needs many exceptions is a bad rule. The only exceptions are the pla
 and those that write files on which no start depends.
 """
 
-from __future__ import annotations
-
 import ast
 import re
+from ast import parse
 from collections.abc import Iterable, Iterator
 from pathlib import PurePath
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import FORKS
-from tests.parsing import parse
 
 FUNCTION_LINES_MAX: Final = 60
 NESTING_MAX: Final = 4

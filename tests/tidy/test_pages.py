@@ -1,7 +1,5 @@
 """The manual is in one folder, its first page leads to all of it, and every link and path in it leads somewhere."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The sources follow the house rules, and each rule finds the mistakes that it is for."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path, PurePath
 

@@ -1,7 +1,5 @@
 """A trie stored in a dict, the reference trie with the same content, and keys that fork a lot."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 
@@ -75,7 +73,7 @@ def proves(root: bytes, key: bytes, value: bytes | None, proof: list[bytes]) -> 
     try:
         nodes = [rlp.decode(node) for node in proof]
         return bytes(HexaryTrie.get_from_proof(root, key, nodes)) == (value or b"")
-    except (BadTrieProof, ValidationError, RLPException, ValueError, TypeError, IndexError):
+    except BadTrieProof, ValidationError, RLPException, ValueError, TypeError, IndexError:
         return False
 
 

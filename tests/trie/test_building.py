@@ -1,7 +1,5 @@
 """A trie that is built from its leaves has the same nodes as one that was updated."""
 
-from __future__ import annotations
-
 from hypothesis import given
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT

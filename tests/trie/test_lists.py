@@ -1,7 +1,5 @@
 """The root of a list."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """The encoding of nodes, strict in both directions."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Paths and their hex-prefix encoding."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """Loading nodes. A stored node is only accepted if its hash is right."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import keccak

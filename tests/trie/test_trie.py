@@ -1,7 +1,5 @@
 """Reading and proving."""
 
-from __future__ import annotations
-
 import pytest
 import rlp
 from hypothesis import given

@@ -1,7 +1,5 @@
 """The batched update, compared with the reference trie and with a trie that is built from scratch."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -4,8 +4,6 @@
 block, and what it means, can't be seen here.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The keys of what a transaction needs from other shards."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Which connection is closed when a port is full."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

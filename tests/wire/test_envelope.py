@@ -1,7 +1,5 @@
 """Messages and errors arrive with their types and contents."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -75,7 +73,7 @@ def test_garbage_is_invalid_input(garbage: bytes) -> None:
     "payload",
     [
         b"\x92\xff\x81\xa4type\xa6Follow",
-        b"\x92\x01\x82\xa4type\xa6Follow\xa1x" + b"\x91" * 100_000 + b"\x00",
+        b"\x92\x01\x82\xa4type\xa6Follow\xa1x" + b"\x91" * 2_000_000 + b"\x00",
     ],
     ids=["a negative id", "an unknown field nested too deep"],
 )

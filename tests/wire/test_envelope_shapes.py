@@ -1,7 +1,5 @@
 """Nobody changes a message so that the last release can't read it, without saying so in versions.py."""
 
-from __future__ import annotations
-
 import json
 from enum import Enum
 from typing import Any, NamedTuple

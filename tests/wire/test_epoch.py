@@ -1,7 +1,5 @@
 """The epoch protocol's messages on the wire."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from hypothesis import given

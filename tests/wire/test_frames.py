@@ -1,7 +1,5 @@
 """Frames arrive complete and in order. Long or forged frames are refused."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

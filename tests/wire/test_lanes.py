@@ -1,7 +1,5 @@
 """Messages between shards arrive as they were sent."""
 
-from __future__ import annotations
-
 from typing import Any, get_args
 
 import msgspec

@@ -1,7 +1,5 @@
 """The handshake only accepts peers of the same chain that know the secret."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -141,6 +139,6 @@ def test_garbage_never_opens_a_session_and_raises_nothing_else(
     session = responder()
     try:
         session.receive(frame(garbage) if framed else garbage)
-    except (InvalidInput, Rejected):
+    except InvalidInput, Rejected:
         assert session.phase is Phase.CLOSED
     assert session.phase is not Phase.OPEN

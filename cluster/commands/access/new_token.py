@@ -1,7 +1,5 @@
 """`quarkparsec new-token`: issues a signed token for a user of JSON-RPC."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Final

@@ -11,8 +11,6 @@ that was off takes its steps after the others have taken all, so `add` also goes
 secrets alone.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 import secrets

@@ -1,7 +1,5 @@
 """`quarkparsec withdraw-token`: adds to the revocation list that the gateways of a host read."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import sys

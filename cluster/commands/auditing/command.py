@@ -1,7 +1,5 @@
 """`quarkparsec audit`: runs the audit on copies of the databases, and prints its report as text or JSON."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

@@ -11,8 +11,6 @@ A replica may be missing: it is on another host, or being copied anew. One repli
 A development chain may be reverted meanwhile. So its copies are brought to the last block that they all have.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Iterator
@@ -109,7 +107,7 @@ def _copy_all(data_dir: Path, folder: Path, exit_stack: ExitStack) -> _Copies:
         try:
             with copying.locks:
                 return copying.run()
-        except (InvalidInput, FileNotFoundError, shutil.Error):
+        except InvalidInput, FileNotFoundError, shutil.Error:
             if attempt == COPY_TRIES_MAX:
                 raise
     raise AssertionError("the last attempt returns or raises")
@@ -194,7 +192,7 @@ def _is_undivided(parent: LevelDBStore, topology: Topology) -> bool:
     """Return whether the database `parent` still holds the half that was split off."""
     try:
         return read_place(parent).shard_count < topology.shard_count
-    except (Corrupt, InvalidInput):
+    except Corrupt, InvalidInput:
         return False  # the audit of the parent itself reports the damage
 
 

@@ -4,8 +4,6 @@ A backup is written in a folder whose name says that it is unfinished. It gets i
 back and has passed the audit, and it never replaces another file.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import suppress

@@ -16,8 +16,6 @@ The checksum is compared before anything but the version is used. It detects acc
 it, so the reader still limits every size, and the contents must still pass the audit.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os

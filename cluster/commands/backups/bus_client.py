@@ -4,11 +4,9 @@ The connections live in a thread of their own. So they keep sending heartbeats w
 blocks or waits for its disk.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
-from typing import Final, TypeVar
+from typing import Final
 
 from cluster.bus.connection import Connection, connect
 from cluster.bus.identity import Identity
@@ -21,8 +19,6 @@ from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.queries import QueryRequest
 from quarkparsec.wire.root_queries import ReadRootChain, RootChain
 from quarkparsec.wire.session import Role
-
-Response = TypeVar("Response")
 
 NAME: Final = "backup"
 
@@ -65,7 +61,9 @@ class BusClient:
                 self._masters.append(self._masters.pop(0))
         raise Unavailable(f"no master answers: {reasons[0]}")
 
-    def request_master(self, name: str, query: Message, kind: type[Response]) -> Response:
+    def request_master[Response](
+        self, name: str, query: Message, kind: type[Response]
+    ) -> Response:
         """Send `query` to the master `name`, as a gateway does, and return its answer of type `kind`.
 
         Raises Unavailable, also if that master doesn't lead, and any error that it returns.
@@ -74,7 +72,7 @@ class BusClient:
             self._identity.config.master(name), Role.GATEWAY, query, kind
         )
 
-    def request_leader(
+    def request_leader[Response](
         self, topology: Topology, query: CopyQuery | QueryRequest, kind: type[Response]
     ) -> Response:
         """Send `query` to the slave that leads its shard in `topology`. Raises Unavailable, Rejected."""
@@ -103,7 +101,7 @@ class BusClient:
 
     # --- internals
 
-    def _request_blocking(
+    def _request_blocking[Response](
         self, place: MasterConfig | SlavePlace, role: Role, query: Message, kind: type[Response]
     ) -> Response:
         """Run `_request` in the connections' thread, wait for the answer, and check that it is a `kind`."""

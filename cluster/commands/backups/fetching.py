@@ -15,8 +15,6 @@ can't know whether the others have continued without it, and stale data must not
 development chain is always read from its folders.
 """
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections import Counter, defaultdict

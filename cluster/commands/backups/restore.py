@@ -8,8 +8,6 @@ Everything is built in a folder inside the data directory, and moved into place 
 that folder exists, so even a restore that was killed can't be mistaken for a complete chain.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager

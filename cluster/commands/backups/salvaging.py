@@ -6,8 +6,6 @@ A standby master is a little behind the root log, and a power cut loses its last
 entries that this host's etcd member has. quarkparsec/maintenance/audit/salvaging.py does the rest.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager

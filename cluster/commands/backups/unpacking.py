@@ -4,8 +4,6 @@
 once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import ExitStack, closing
 from pathlib import Path

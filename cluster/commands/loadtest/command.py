@@ -1,7 +1,5 @@
 """The command line of the load test."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

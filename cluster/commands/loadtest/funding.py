@@ -3,8 +3,6 @@
 This is not measured. It uses small batches, and waits for the receipts of each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import count
 from typing import Any

@@ -5,8 +5,6 @@ senders, which an account of that shard funds, and its own receivers. A shard wi
 chain without shards counts as one shard.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """The options of the load test that the benchmarks have, too. Where the default differs, it is an argument."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Ordinary workloads: transfers of ether or of an ERC-20 token, a share of them to another shard."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass

@@ -4,8 +4,6 @@ A wallet makes about eight small requests for each transaction. With aiohttp, on
 as a node answers, so a load test would measure itself.
 """
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import deque

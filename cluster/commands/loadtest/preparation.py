@@ -1,7 +1,5 @@
 """The plan of a load test, and its preparation: creates and funds the senders, and signs all transactions."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import secrets

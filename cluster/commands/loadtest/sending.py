@@ -1,7 +1,5 @@
 """Sends a load: as signed transactions, or as wallets do."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Runs one load test: sends the transactions, follows the chain until they are committed, and verifies them."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import time
@@ -287,7 +285,7 @@ async def _blocks_from(client: RpcClient, number: int) -> list[dict[str, Any]]:
         chain_info = await client.batch(
             [("eth_getBlockByNumber", [hex(block_number), False]) for block_number in numbers]
         )
-    except (Rejected, Unavailable):
+    except Rejected, Unavailable:
         return []  # the node may recover; the load test has a time limit
     return list(itertools.takewhile(lambda block: isinstance(block, dict), chain_info))
 

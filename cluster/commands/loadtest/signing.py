@@ -1,7 +1,5 @@
 """Signs many transactions fast, with libsecp256k1 on every core."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from collections.abc import Iterator, Sequence

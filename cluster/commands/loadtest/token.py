@@ -3,8 +3,6 @@
 token.json is token.sol as solc compiled it, so it needs no compiler.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """The state of every transaction of a load."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 from collections import Counter

@@ -7,8 +7,6 @@ The wallets of a load share a *provider*, as those of one application do. So the
 of them, and the latest block is kept for as long as ethers keeps it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

@@ -4,12 +4,10 @@ A *workload* defines how many senders each shard has, which contracts there are,
 senders are new accounts, so their nonces start at 0. All random choices come from one seed.
 """
 
-from __future__ import annotations
-
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Mapping, Sequence
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from cluster.commands.loadtest.home_shards import spread
 from cluster.commands.loadtest.signing import (
@@ -26,7 +24,6 @@ TRANSFER_GAS = 21_000
 VALUE = 1
 """The amount of each transfer, in wei or units of the token."""
 
-_Item = TypeVar("_Item")
 ByShard = Mapping[ShardId, Sequence[Recipient]]
 
 CAP_OVER_BASE_FEE: Final = 1_000
@@ -175,7 +172,7 @@ def spread_senders(count: int, shards: Sequence[ShardId], shards_min: int) -> di
     return spread(max(count, len(shards)), shards)
 
 
-def chunks(items: Sequence[_Item], size: int) -> list[Sequence[_Item]]:
+def chunks[Item](items: Sequence[Item], size: int) -> list[Sequence[Item]]:
     """Split `items` into slices of `size`. The last slice may be shorter."""
     return [items[start : start + size] for start in range(0, len(items), size)]
 

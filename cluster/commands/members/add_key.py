@@ -1,7 +1,5 @@
 """`quarkparsec add-key`: stores a member's or the producer's key, or a remote signer, in a data directory."""
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

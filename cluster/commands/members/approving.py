@@ -1,7 +1,5 @@
 """The files and signatures with which members approve a change of rules."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

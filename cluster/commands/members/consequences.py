@@ -1,7 +1,5 @@
 """The notes and warnings of `change-rules` about what a change means for the members. Rules and changes are JSON."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The options that say who a chain's members are, for `new-genesis`, `change-rules` and `handover`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`quarkparsec autopilot`: shows the autopilot's settings and last steps, and changes the settings."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from pathlib import Path

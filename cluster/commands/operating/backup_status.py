@@ -1,7 +1,5 @@
 """The row and the warnings that `status` shows for the continuous backup."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """`quarkparsec change-rules`: previews a change of the chain's rules, and records it or writes a proposal."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`quarkparsec confirm-clock`: shows the master's clock beside the chain's time, and lets the operator confirm it."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import Final

@@ -3,8 +3,6 @@
 Each check yields texts that say what is wrong and what to do. A problem makes `status` fail; a warning doesn't.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Moves shards between slaves through the admin port, one at a time, with a progress bar for each."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Final
 

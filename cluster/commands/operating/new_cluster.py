@@ -1,7 +1,5 @@
 """`quarkparsec new-cluster`: writes the data directory and the bundle that all hosts of a new cluster start from."""
 
-from __future__ import annotations
-
 import os
 import secrets
 from collections.abc import Sequence

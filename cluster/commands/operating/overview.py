@@ -1,7 +1,5 @@
 """Renders the output of `status`, the answers to `qp_getCluster` and `qp_getLoad`, for a terminal of 80 columns."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import groupby

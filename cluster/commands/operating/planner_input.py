@@ -1,7 +1,5 @@
 """Builds the placement planner's snapshot of a running cluster from `admin_status` and `admin_getLoad`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import replace
 from typing import NamedTuple

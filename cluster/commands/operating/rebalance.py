@@ -1,7 +1,5 @@
 """`quarkparsec rebalance`: shows the slaves' load, and moves shards to balance it or to remove a slave."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Sequence

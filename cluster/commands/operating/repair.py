@@ -5,8 +5,6 @@ nothing uses the folder of the stopped shard. The new database gets the name of 
 and verified. The slave then opens it by itself.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, closing, contextmanager, suppress

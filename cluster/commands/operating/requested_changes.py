@@ -3,12 +3,10 @@
 The leading master's planner then carries the change out, whether or not the command keeps running.
 """
 
-from __future__ import annotations
-
 import asyncio
 import sys
 from collections.abc import Awaitable, Callable, Sequence
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import click
 
@@ -26,8 +24,6 @@ from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.jsonrpc.answers.cluster import Process
 from quarkparsec.replication.placement.forecast import Forecast
 from quarkparsec.root.survival import STANDBY_LAG_MAX
-
-Result = TypeVar("Result")
 
 yes_option = click.option(
     "--yes",
@@ -127,7 +123,7 @@ def is_ready(process: Process) -> bool:
     return not (process.away_since or process.fault or is_behind)
 
 
-async def retry_while_unavailable(step: Callable[[], Awaitable[Result]]) -> Result:
+async def retry_while_unavailable[Result](step: Callable[[], Awaitable[Result]]) -> Result:
     """Return the result of `step`, retrying for `HOST_CHANGE_MS` after the first Unavailable.
 
     Leaders may be changing.

@@ -1,7 +1,5 @@
 """`quarkparsec reshard`: doubles the shards until a given count, and waits for the garbage collection after each."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from pathlib import Path
@@ -91,7 +89,7 @@ async def read_status_with_retries(admin: RpcClient) -> AdminStatus:
     while True:
         try:
             return await read_status(admin)
-        except (Rejected, Unavailable):
+        except Rejected, Unavailable:
             if time.monotonic() > deadline:
                 raise
         await asyncio.sleep(POLL_S)

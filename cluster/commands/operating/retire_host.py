@@ -1,7 +1,5 @@
 """`quarkparsec retire-host`: requests a host's retirement in the roster, and shows the planner's progress."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from functools import partial

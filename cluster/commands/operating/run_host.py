@@ -1,7 +1,5 @@
 """`quarkparsec run-host`: the launcher for one host of a cluster that runs on several hosts."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import ExitStack, suppress
 from pathlib import Path

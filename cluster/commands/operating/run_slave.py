@@ -1,7 +1,5 @@
 """`quarkparsec run-slave`: adds a slave to a running cluster, and keeps it running."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from contextlib import ExitStack, suppress

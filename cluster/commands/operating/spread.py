@@ -1,7 +1,5 @@
 """`quarkparsec spread`: spreads an existing contract over all shards, exempts one, or shows the progress."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`quarkparsec status`: queries all gateways at once, and shows the best-informed view with a diagnosis."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import shlex

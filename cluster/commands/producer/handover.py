@@ -1,7 +1,5 @@
 """`quarkparsec handover`: changes the producer by a planned handover or an appointment, or resumes a producer."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -1,7 +1,5 @@
 """`quarkparsec pause`: pauses or resumes a follower."""
 
-from __future__ import annotations
-
 import shlex
 import time
 from pathlib import Path

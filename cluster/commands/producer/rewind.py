@@ -1,7 +1,5 @@
 """`quarkparsec rewind`: takes a stopped cluster back. The logic is in quarkparsec/maintenance/audit/rewinding.py."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, closing
 from itertools import count
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Types of command-line arguments: amounts, shard keys, addresses, data."""
 
-from __future__ import annotations
-
 import re
 from fractions import Fraction
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """`quarkparsec send`: builds and signs one transaction, sends it, and prints its receipt."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

@@ -1,7 +1,5 @@
 """Queries that a sender makes to any Ethereum node: the base fee before sending, and the receipt afterwards."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from typing import Any
@@ -16,7 +14,7 @@ async def fetch_base_fee(client: RpcClient) -> int:
     try:
         block = await client.call("eth_getBlockByNumber", "latest", False)
         return int(block["baseFeePerGas"], 16)
-    except (Rejected, KeyError, TypeError):
+    except Rejected, KeyError, TypeError:
         return int(await client.call("eth_gasPrice"), 16)
 
 

@@ -1,7 +1,5 @@
 """Gathers the settings in force from the files, the launchers' records, the environment and the chain."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -4,8 +4,6 @@ certified. It needs only the genesis file.
 The proofs are checked by the `trie` package, not by the code that has made them. A wrong one is InvalidInput.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Annotated, Any, Final, Literal, NamedTuple
 

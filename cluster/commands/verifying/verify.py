@@ -1,7 +1,5 @@
 """`quarkparsec verify`: proves an account or a receipt, or checks a file of evidence, and prints the result."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import AsyncIterator, Iterator
@@ -294,7 +292,7 @@ async def _connect_prover(
         yield Prover(genesis, options["trust"], clients, _warn, anchor), clients[-1]
     except InvalidInput as error:
         raise Rejected(f"don't trust {clients[-1].name}: {error}") from error
-    except (Contradiction, Unconfirmed):
+    except Contradiction, Unconfirmed:
         raise
     except QuarkparsecError as error:
         raise Unavailable(f"{clients[-1].name} gives no proof: {error}") from error

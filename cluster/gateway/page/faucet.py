@@ -5,8 +5,6 @@ If that gateway has several processes, the others relay requests to the first on
 names its client, and needs the admin token.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter, deque

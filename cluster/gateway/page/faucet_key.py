@@ -1,7 +1,5 @@
 """The file with the private key from which the faucet pays."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Final
 

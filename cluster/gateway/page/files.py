@@ -4,8 +4,6 @@ Only a browser gets the page at `/`; curl gets a text. The page may load nothing
 script, turn no string into HTML, and be in no frame. No other page can read these files, not even an allowed one.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from pathlib import Path
 from typing import Final

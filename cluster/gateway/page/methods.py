@@ -5,8 +5,6 @@ Anybody may upload sources, because only those that match the metadata hash in t
 under that hash, so they also show for other contracts with the same code.
 """
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Awaitable, Callable
@@ -52,7 +50,7 @@ class SourceStore:
         """Return the stored sources for the metadata hash `digest`, or None if they are missing or damaged."""
         try:
             return read_json(bounded.read_file(self._path(digest), bounded.JSON_TEXT))
-        except (OSError, ValueError):
+        except OSError, ValueError:
             return None
 
     def add(self, digest: bytes, texts: list[str]) -> None:

@@ -9,8 +9,6 @@ exists for playgrounds and development chains whose admin port is on a loopback 
 link. A development chain belongs to whoever can reach it, so there the page is given the token.
 """
 
-from __future__ import annotations
-
 import hmac
 from typing import Final
 

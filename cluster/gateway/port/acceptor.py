@@ -6,8 +6,6 @@ empty, except one that is full: it would evict a connection for which another pr
 written no heartbeat in that time has died or hangs, and is skipped until its next heartbeat.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import select

@@ -7,8 +7,6 @@ the first signs, and all are accepted.
 The live page may have a token of its own (cluster/gateway/page/playground.py). It only opens a path with one method.
 """
 
-from __future__ import annotations
-
 import hmac
 import re
 import time

@@ -5,8 +5,6 @@ buffers that no budget counts, and drop the answers after a half-close. This way
 first byte on, and the time for the first request includes the handshake.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import ssl

@@ -4,8 +4,6 @@ It is done once for all subscribers, and only while there are any. An unresponsi
 report, so subscribers still see the other shards make progress.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Any, Final, Protocol
@@ -66,7 +64,7 @@ async def _sample_shard(node: Node, query: ReadGlances) -> Sequence[Glance]:
     try:
         async with asyncio.timeout(GLANCE_TIMEOUT_MS / 1000):
             return await node.request(query)
-    except (QuarkparsecError, TimeoutError):
+    except QuarkparsecError, TimeoutError:
         return ()
 
 

@@ -10,8 +10,6 @@ A client must receive a subscription's id before any of its notifications, and a
 frames that must follow each other. Until such an answer is complete, notifications are held back.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Iterable, Iterator

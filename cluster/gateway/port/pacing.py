@@ -1,7 +1,5 @@
 """Deadlines and rate limits for each piece of a streamed answer (quarkparsec.jsonrpc.streams)."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import socket
@@ -17,6 +15,8 @@ log = logging.getLogger("http")
 
 PAYMENT_POLL_MS: Final = 20
 """How often a stream checks whether its client's budget has refilled."""
+_NOTSENT_LOWAT: Final = getattr(socket, "TCP_NOTSENT_LOWAT", 25)
+"""A Python that was built for an old glibc, as conda-forge's is, lacks the name. The number is Linux's."""
 
 
 class BrokenStream(Exception):
@@ -29,11 +29,9 @@ def limit_unsent(transport: asyncio.BaseTransport) -> None:
     Otherwise it takes megabytes, and no more until a third of them is read. A steady reader would seem to stall.
     """
     connection = transport.get_extra_info("socket")
-    if connection is not None and hasattr(socket, "TCP_NOTSENT_LOWAT"):
+    if connection is not None:
         with suppress(OSError):  # it is closed, or isn't TCP
-            connection.setsockopt(
-                socket.IPPROTO_TCP, socket.TCP_NOTSENT_LOWAT, HTTP_PIECE_BYTES // 2
-            )
+            connection.setsockopt(socket.IPPROTO_TCP, _NOTSENT_LOWAT, HTTP_PIECE_BYTES // 2)
 
 
 async def paced(stream: Stream, pay_bytes: Callable[[int], bool]) -> Stream:

@@ -6,14 +6,12 @@ unreachable, its logs come later. Subscriptions are independent of the gateway's
 restarted slaves and masters.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections import defaultdict, deque
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from functools import partial
-from typing import Final, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 from weakref import WeakValueDictionary
 
 from cluster.gateway.port.monitors import ActivityMonitor, LiveNode, SupplyMonitor
@@ -61,7 +59,6 @@ from quarkparsec.types import Epoch
 
 log = logging.getLogger("pubsub")
 
-Result = TypeVar("Result")
 
 _Publish = Callable[[RootBlock, FilterPosition], Awaitable[bool]]
 """Notifies subscribers of the block at a filter position. Returns False if the block was reverted meanwhile."""
@@ -319,7 +316,7 @@ class Publisher:
         ]
 
 
-async def _with_retries(attempt: Callable[[], Awaitable[Result]]) -> Result:
+async def _with_retries[Result](attempt: Callable[[], Awaitable[Result]]) -> Result:
     """Retry `attempt` until the shards that it needs are available, and return its result."""
     while True:
         try:

@@ -11,8 +11,6 @@ numbers of eight bytes at a time, and reads all columns.
 | a ledger for each client | one rate limit for all processes (quarkparsec/jsonrpc/quotas.py) |
 """
 
-from __future__ import annotations
-
 import hashlib
 import mmap
 from collections.abc import Iterable, MutableSequence

@@ -6,8 +6,6 @@ would give each process a queue that is lost with it, spread connections by chan
 same user listen there, too.
 """
 
-from __future__ import annotations
-
 import mmap
 import os
 import socket

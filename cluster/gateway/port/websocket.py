@@ -7,8 +7,6 @@ When the gateway stops, running requests are answered and new ones refused. Then
 away". When its token expires or is withdrawn, all work ends at once, and it closes with 1008, "policy violation".
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import AbstractContextManager, ExitStack

@@ -4,8 +4,6 @@ The current shards list the storage as it was before the block. The shards that 
 transaction, and their changes are applied on top.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from typing import Final

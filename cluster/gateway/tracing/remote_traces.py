@@ -4,8 +4,6 @@ A transaction is traced by the shard that has executed it, wherever its accounts
 a block at the same time.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from operator import itemgetter

@@ -4,8 +4,6 @@ It runs once for all its failed transactions and all clients, in a sandbox. A re
 never fails because of it.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Mapping
 from typing import Final

@@ -1,7 +1,5 @@
 """The start-up banner: the cluster's URLs and settings, and the keys of the funded test accounts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 

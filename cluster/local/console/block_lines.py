@@ -4,8 +4,6 @@ A busy cluster makes so many blocks that nobody could read them all. So after a 
 a second, which sums up all blocks since the last one.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence

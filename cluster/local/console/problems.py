@@ -4,8 +4,6 @@ Each problem is printed once, in one line, and so is its end. The cluster's own 
 clients read them, too. The console adds the paths, so that the command for a repair can be copied.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from collections.abc import Awaitable, Callable

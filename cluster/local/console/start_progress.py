@@ -1,7 +1,5 @@
 """Progress of the processes that a launcher starts: bars on a terminal, and otherwise a line now and then."""
 
-from __future__ import annotations
-
 import math
 import time
 from typing import Final

@@ -1,8 +1,6 @@
 """The admin ports of a running cluster, for commands on its machine: the data directory says where they are, and
 holds the secret that they ask for. Every gateway has one, and any of them will do."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """The chain that `--genesis` names: a new one, or the one in the data directory with perhaps other settings."""
 
-from __future__ import annotations
-
 import time
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Hands the databases of a backup or a snapshot to the processes of a new cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from contextlib import closing
 from pathlib import Path

@@ -3,8 +3,6 @@
 When all members are new, their folders get a mark. So a folder without data and mark has lost its data.
 """
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Sequence
 from pathlib import Path

@@ -3,8 +3,6 @@
 They are read before anything is written or deleted, because a keystore's password may be wrong.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 

@@ -4,8 +4,6 @@ Every host has slaves and a gateway, and as many of the first ones have a master
 the same ports, and the same files.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Sequence
@@ -114,7 +112,7 @@ def address_of(host: str) -> str | None:
     """Resolve `host` to an IP address, preferring IPv4. Returns None if the name is unknown."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return None
     *_, address = min(found, key=lambda entry: entry[0] != socket.AF_INET)
     return str(address[0])
@@ -132,7 +130,7 @@ def is_ours(host: str) -> bool:
     """Return whether `host` is an address of this machine, so that a server here can be reached at it."""
     try:
         found = socket.getaddrinfo(host, 0, type=socket.SOCK_STREAM)
-    except (OSError, UnicodeError):
+    except OSError, UnicodeError:
         return False
     family, kind, _, _, address = found[0]
     with socket.socket(family, kind) as probe:

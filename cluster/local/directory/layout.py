@@ -26,8 +26,6 @@ A later start continues the same chain with the same processes, and refuses opti
 cluster/local/options/table.py says which flags can change, and how long each lasts.
 """
 
-from __future__ import annotations
-
 import contextlib
 import re
 import secrets

@@ -4,8 +4,6 @@ A URL carries all that a client needs: a token from the cluster's key in its pat
 sent, how to recognise the certificate (cluster/access/rpc_client.py). That need not name the address in cluster.json.
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 from typing import Final

@@ -9,8 +9,6 @@ The two ports for clients are chosen at each start. The ports between the proces
 new chain, and stay the same from then on.
 """
 
-from __future__ import annotations
-
 import errno
 import itertools
 import socket

@@ -4,8 +4,6 @@ Commands check what they can before they write. This is for the rest: a full dis
 touches only the paths that it was told of, because other processes may write beside them.
 """
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -7,8 +7,6 @@ The ports for clients are chosen at each start. The first gateway has those that
 have the next free ones. Port 0 stands for any free one. All other ports stay the same.
 """
 
-from __future__ import annotations
-
 import itertools
 import secrets
 from collections.abc import Iterable, Iterator

@@ -3,8 +3,6 @@
 A source may come up later than its follower, as under Compose. A follower that can't begin without one waits.
 """
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ Each has a data directory inside the first one's, one replica, and ports that ar
 All have the first one's users and certificate.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack
@@ -168,7 +166,7 @@ async def _call_with_retries(
         while True:
             try:
                 return await admin.call(method, *params)
-            except (Rejected, Unavailable):
+            except Rejected, Unavailable:
                 if clock.time() > deadline_s:
                     raise
             await asyncio.sleep(_RETRY_S)

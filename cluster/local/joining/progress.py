@@ -1,7 +1,5 @@
 """How far a follower is with catching up: a bar with an estimate in a terminal, and a line now and then elsewhere."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable

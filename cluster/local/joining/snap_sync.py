@@ -4,8 +4,6 @@ The logic is in `snap_sync.py` and `root_download.py` of quarkparsec/network/. T
 the data directory. While that exists, the next start resumes the download, and nothing else uses the directory.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections import deque
@@ -231,7 +229,7 @@ class _Download:
             for source in list(self._sources):
                 try:
                     return await _resume(partial(fetch, source), download)
-                except (Contradiction, DiskFault):
+                except Contradiction, DiskFault:
                     raise
                 except QuarkparsecError as error:
                     errors.append(error)

@@ -3,8 +3,6 @@
 An option that names a file or a method also turns its feature on: a forgotten switch must not leave a port open.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The flags of the continuous backup, and what a start checks of them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Writes the remembered flags into the fields of cluster.json that the table names."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Callbacks that check the values of the table's flags."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any, Final

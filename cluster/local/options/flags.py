@@ -1,7 +1,5 @@
 """Gives commands their options from the table, and reads what a command line changes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import wraps
 from pathlib import Path

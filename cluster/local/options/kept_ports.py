@@ -3,8 +3,6 @@
 The default ports won't do: on a machine that it shares with its producer, they are the producer's.
 """
 
-from __future__ import annotations
-
 import contextlib
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The options and their help (flags.py), what a start writes (changes.py), `quarkp
 follow from it. Flags have the names that geth, anvil or Besu use.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import StrEnum
 from functools import partial

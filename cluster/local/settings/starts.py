@@ -4,8 +4,6 @@ cluster.json records neither the flags of one start, nor who wrote a value, and 
 A launcher locks its record for as long as it runs. Only `quarkparsec settings` depends on it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack, suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The values that a configuration gives the settings, as they may be shown: without any secret."""
 
-from __future__ import annotations
-
 import os
 from enum import StrEnum
 from typing import Any, Final

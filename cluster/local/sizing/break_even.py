@@ -1,7 +1,5 @@
 """From how many cores shards pay. `scripts/bench report` writes this file from its measurements."""
 
-from __future__ import annotations
-
 from typing import Final
 
 BREAK_EVEN_CORES: Final[int | None] = 6

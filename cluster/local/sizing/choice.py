@@ -6,8 +6,6 @@ Slaves may therefore get two thirds of the cores. Gateways still get half then, 
 leave slaves partly idle, and batches do the same to gateways. The master needs little, and gets no core of its own.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from typing import Final, NamedTuple

@@ -5,8 +5,6 @@ and in a virtual machine each miss is slow. Linux 6.1 and later can merge such p
 That changes no contents, and if it fails, the process is only slower.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import mmap

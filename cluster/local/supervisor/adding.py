@@ -1,7 +1,5 @@
 """Adds a slave that has just been started to its cluster. It may not listen yet, or no master may lead just now."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable
@@ -39,7 +37,7 @@ async def add_slave(
                 return
             else:
                 raise Unavailable(f"{slave.name} hasn't reported to the leading master")
-        except (Rejected, Unavailable):
+        except Rejected, Unavailable:
             if time.monotonic() > max(began_s, advanced_s()) + timeout_s:
                 raise
         await asyncio.sleep(_POLL_S)

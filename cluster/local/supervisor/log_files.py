@@ -10,8 +10,6 @@ A console that nobody reads loses lines. Otherwise a full pipe, or Ctrl-S, would
 processes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

@@ -7,8 +7,6 @@ at the latest block, which it knows once it takes part.
 A process that keeps crashing isn't waited for: its error is reported instead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time
@@ -146,7 +144,7 @@ async def _try_call(port: RpcClient, method: str, *params: Any) -> Any:
     try:
         async with asyncio.timeout(REQUEST_TIMEOUT_MS / 1000):
             return await port.call(method, *params)
-    except (Rejected, Unavailable, TimeoutError):
+    except Rejected, Unavailable, TimeoutError:
         return None
 
 

@@ -9,8 +9,6 @@ A port that several gateway processes share is opened here, and stays open while
 A child that refuses another release's data isn't restarted. An etcd member that keeps crashing is rebuilt.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import io
@@ -19,7 +17,7 @@ from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 from types import TracebackType
-from typing import IO, Final, NamedTuple, Self, TypeVar
+from typing import IO, Final, NamedTuple, Self
 
 from rich.console import Console
 
@@ -48,8 +46,6 @@ ETCD_STOP_MS: Final = 1_000
 
 LOG_POLL_MS: Final = 250
 """How often the launcher looks for new lines in the logs of its processes."""
-
-Result = TypeVar("Result")
 
 
 class Child(NamedTuple):
@@ -202,6 +198,7 @@ class Watchdog:
         environment = {**tied_environment(), "PYTHONPATH": str(ROOT), REPORT_VARIABLE: "1"}
         environment[LAUNCHER_VARIABLE] = self._launcher
         port = self._ports.get(child.shares)
+        environment |= port.environment if port else {}
         log = await self._open_log(child)
         with log or contextlib.nullcontext():
             log_start = log.tell() if log else None
@@ -210,7 +207,7 @@ class Watchdog:
                 stdin=asyncio.subprocess.DEVNULL,
                 stdout=asyncio.subprocess.PIPE,
                 stderr=log,
-                env=environment | (port.environment if port else {}),
+                env=environment,
                 pass_fds=port.descriptors if port else (),
                 process_group=0,  # Ctrl-C in the terminal is for the launcher alone; why no session: leveldb.py
             )
@@ -235,7 +232,6 @@ class Watchdog:
         ended, notices = asyncio.create_task(process.wait()), asyncio.Event()
         reading = asyncio.create_task(self._read_output(child, process, notices.set))
         try:
-            # In a task that has been cancelled, the asyncio.timeout of Python 3.11.2 raises no TimeoutError.
             while not (await asyncio.wait([ended], timeout=STOP_TIMEOUT_MS / 1000))[0]:
                 if not notices.is_set():
                     with contextlib.suppress(ProcessLookupError):
@@ -297,7 +293,7 @@ class Watchdog:
         return self._directory.logs / f"{child.name}.log"
 
 
-async def _use_disk(work: Callable[[], Result]) -> Result:
+async def _use_disk[Result](work: Callable[[], Result]) -> Result:
     """Run `work` in a thread of its own, which may hang for ever. Raises OSError, also if it hangs."""
     thread = ThreadPoolExecutor(1, "launcher-disk")
     outcome, is_late = thread.submit(work), True
@@ -314,7 +310,7 @@ async def _use_disk(work: Callable[[], Result]) -> Result:
             outcome.add_done_callback(_close_unwanted)
 
 
-def _close_unwanted(outcome: Future[Result]) -> None:
+def _close_unwanted[Result](outcome: Future[Result]) -> None:
     """Close a file that was opened after its caller had given up."""
     has_result = not outcome.cancelled() and outcome.exception() is None
     if has_result and isinstance(file := outcome.result(), io.IOBase):

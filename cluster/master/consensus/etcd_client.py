@@ -8,8 +8,6 @@ On slow disks, every member is late, and asking the next one only adds work. So 
 all members have timed out, and after slow answers.
 """
 
-from __future__ import annotations
-
 import http.client
 import json
 import re
@@ -126,12 +124,12 @@ def etcd_access(identity: Identity, *, tries_all_hosts: bool = False) -> Access 
     def further() -> list[Place]:
         config = identity.present_config()
         present = config.etcd or etcd
-        places = [*map(identity.place, present.names, present.endpoints)]
+        places = [*map(identity.place, present.names, present.endpoints, strict=False)]
         if tries_all_hosts and is_of_new_cluster(present):
             places += [Endpoint(gateway.host, places[0].port) for gateway in config.gateways]
         return places
 
-    endpoints = tuple(map(identity.place, etcd.names, etcd.endpoints))
+    endpoints = tuple(map(identity.place, etcd.names, etcd.endpoints, strict=False))
     return load_access(identity.folder, etcd)._replace(endpoints=endpoints, further=further)
 
 
@@ -266,7 +264,7 @@ class Etcd:
             connection = self._ready(ETCD_TIMEOUT_MS / 1000)
             connection.request("GET", "/metrics")
             peers = _PEER.findall(connection.getresponse().read())
-        except (OSError, http.client.HTTPException, ValueError):
+        except OSError, http.client.HTTPException, ValueError:
             self.close()
             return None
         return {str(int(peer, 16)) for peer, count in peers if int(count)} if peers else None

@@ -6,14 +6,12 @@ deletion of a key that never exists. That passes through Raft and the member's d
 If the member that leads is behind a lossy link, it is told to let the one on this master's host lead.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import Callable, Mapping, Sequence, Set
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from cluster.configuration.cluster_file import Endpoint
 from cluster.limits import REPORT_MS
@@ -33,8 +31,6 @@ LINKS_INTERVAL_MS: Final = 10_000
 """How often a member's peer connections are read. They are a few lines in 150 KB of metrics."""
 
 log = logging.getLogger("master")
-
-Result = TypeVar("Result")
 
 
 class _Member:
@@ -59,7 +55,9 @@ class _Member:
         self.next_links_check_ms = now_ms() + 2 * REPORT_MS
         self._thread: Final = ThreadPoolExecutor(1, name)
 
-    async def in_thread(self, request: Callable[..., Result], *arguments: object) -> Result:
+    async def in_thread[Result](
+        self, request: Callable[..., Result], *arguments: object
+    ) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, request, *arguments)
 
     def probe(self, changes: Sequence[dict[str, Any]]) -> None:
@@ -125,7 +123,7 @@ class EtcdHealth:
             while True:
                 try:
                     await self._probe_member(member)
-                except (Rejected, Unavailable):
+                except Rejected, Unavailable:
                     member.commits, member.probe_ms = False, 0
                     self._tracker.lose(member.process)
                 await asyncio.sleep(max(REPORT_MS, PROBE_PAUSE_FACTOR * member.probe_ms) / 1000)

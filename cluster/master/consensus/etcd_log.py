@@ -4,8 +4,6 @@ Every write is bound to the leader key. etcd deletes that key when its master's 
 has another revision. So a master that was replaced is fenced: it can't write, even if it hasn't noticed yet.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, Final, NamedTuple

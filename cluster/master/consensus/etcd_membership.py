@@ -1,7 +1,5 @@
 """etcd's membership: its own list of members, which changes by one member at a time."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit

@@ -14,8 +14,6 @@ own clock, its leadership ends before etcd's lease does.
 It also lets its lease end if a standby reaches more slaves (quarkparsec/root/failover/leader_transfer.py).
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging
@@ -23,7 +21,7 @@ import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import Final, NamedTuple, Self, TypeVar
+from typing import Final, NamedTuple, Self
 
 from cluster.limits import ETCD_ATTEMPT_MS, LEASE_RENEWAL_MS
 from cluster.master.consensus.etcd_client import (
@@ -254,9 +252,6 @@ class LeaderLease:
         self._until_ms = began_ms + left_s * 1000 - _MARGIN_MS
 
 
-Result = TypeVar("Result")
-
-
 class Leadership:
     """The asynchronous interface of a `LeaderLease`, which it renews in a thread of its own."""
 
@@ -345,5 +340,5 @@ class Leadership:
         self._thread.submit(self._etcd.close)
         self._thread.shutdown(wait=False)
 
-    async def _in_thread(self, work: Callable[[], Result]) -> Result:
+    async def _in_thread[Result](self, work: Callable[[], Result]) -> Result:
         return await asyncio.get_running_loop().run_in_executor(self._thread, work)

@@ -1,7 +1,5 @@
 """Offline tools for the root log, used while no master runs: refill etcd, or continue without it."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 from collections.abc import AsyncIterator

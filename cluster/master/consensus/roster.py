@@ -8,10 +8,8 @@ it returns. Each change is applied once, so an operator's later edit stays. Runn
 Without etcd, the roster is a file, which only the processes of one machine share.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
-from typing import Final, TypeVar
+from typing import Final
 
 import msgspec
 from msgspec import UNSET
@@ -24,7 +22,6 @@ from cluster.configuration.cluster_file import (
     Endpoint,
     GatewayConfig,
     MasterConfig,
-    Process,
     ProcessConfig,
     ReplicaCount,
     SlaveConfig,
@@ -60,8 +57,6 @@ from quarkparsec.replication.placement.control_plane import (
 from quarkparsec.replication.placement.desired_state import DesiredState
 
 ROSTER_FILE: Final = "roster.json"
-
-Placed = TypeVar("Placed", bound=ProcessConfig | Endpoint)
 
 
 class Change(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -287,7 +282,7 @@ def master_port(config: ClusterConfig, name: str) -> int:
 def with_change(config: ClusterConfig, change: Change) -> ClusterConfig:
     """Return a copy of `config` after `change`."""
 
-    def merged(old: list[Process], new: list[Process]) -> list[Process]:
+    def merged[Process: ProcessConfig](old: list[Process], new: list[Process]) -> list[Process]:
         by_name = {process.name: process for process in (*old, *new)}
         return [process for name, process in by_name.items() if name not in change.removed]
 
@@ -322,12 +317,12 @@ def new_hosts(config: ClusterConfig, history: Mapping[str, list[str]]) -> dict[s
 def with_hosts(config: ClusterConfig, hosts: Mapping[str, str]) -> ClusterConfig:
     """Return a copy of `config` in which the processes named in `hosts` are on those hosts."""
 
-    def moved(name: str, process: Placed) -> Placed:
+    def moved[Placed: ProcessConfig | Endpoint](name: str, process: Placed) -> Placed:
         return replace(process, host=hosts.get(name, process.host))
 
     etcd = config.etcd
     if etcd is not None:
-        etcd = replace(etcd, endpoints=tuple(map(moved, etcd.names, etcd.endpoints)))
+        etcd = replace(etcd, endpoints=tuple(map(moved, etcd.names, etcd.endpoints, strict=False)))
     gateways = [  # an admin port on loopback stays there
         replace(gateway, admin=moved(gateway.name, gateway.admin))
         if gateway.admin.host == gateway.host

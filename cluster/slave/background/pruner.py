@@ -1,7 +1,5 @@
 """Prunes the databases of a slave in turn, whether it leads their shards or follows."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable

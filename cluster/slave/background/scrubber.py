@@ -6,8 +6,6 @@ gone. A damaged replica stops, and is copied anew from its leader.
 A shard with only one replica isn't read: it would have to stop because of data that nobody may ever need.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import time

@@ -5,8 +5,6 @@ Old blocks are traced only while no database has anything else to index. That ta
 Damage ends the indexing of its database, but doesn't stop the shard: it may be in old blocks that nobody ever needs.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import logging

@@ -1,7 +1,5 @@
 """Answers the searches of gateways, a page at a time."""
 
-from __future__ import annotations
-
 from functools import cache
 from time import monotonic
 from typing import Final

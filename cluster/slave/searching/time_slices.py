@@ -4,15 +4,13 @@ A thread would cost several times as much: LevelDB gives the interpreter away at
 after another thread's turn. All work takes its slices in turn, so a short search never waits for a long one to end.
 """
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from time import monotonic
 from typing import Final
 
 from quarkparsec.primitives.duty_cycle import DutyCycle
-from quarkparsec.shard.index.steps import Result, Steps
+from quarkparsec.shard.index.steps import Steps
 
 SLICE_S: Final = 0.002
 """The length of a slice. The messages of an epoch wait at most this long, plus one step."""
@@ -30,7 +28,7 @@ class TimeSlices:
         self._next_slice_s = 0.0
         """When the next slice may begin."""
 
-    async def run(self, steps: Steps[Result]) -> Result:
+    async def run[Result](self, steps: Steps[Result]) -> Result:
         """Do all steps, and return their result. Raises their errors."""
         with closing(steps):
             while True:
@@ -42,7 +40,7 @@ class TimeSlices:
                         result: Result = end.value
                         return result
 
-    def _run_slice(self, steps: Steps[Result]) -> None:
+    def _run_slice[Result](self, steps: Steps[Result]) -> None:
         began_s = monotonic()
         end_s = began_s + SLICE_S
         try:

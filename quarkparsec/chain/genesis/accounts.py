@@ -5,8 +5,6 @@ their `AllocSummary`. So the summary is stored after the first start, and later 
 something asks for them. A slave reads only the accounts of its own shards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from functools import cached_property
 from io import BytesIO

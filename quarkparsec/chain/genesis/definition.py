@@ -7,8 +7,6 @@ has gained one, as the devnet's, still describes the chains that began without i
 A migrated chain also says which blocks were made under other rules (`Migration`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from functools import cached_property
 from itertools import chain

@@ -4,8 +4,6 @@ Balances and permissions that can't be carried over only cause warnings, because
 anything in those fields. Other mistakes raise InvalidInput.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The fields that a genesis file may have, and their meanings. The manual's table is written from them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

@@ -3,8 +3,6 @@
 An unknown, missing or malformed field raises InvalidInput with its path.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from mmap import mmap
 from typing import Any, Final, get_args

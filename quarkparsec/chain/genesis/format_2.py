@@ -4,8 +4,6 @@ A new chain may still start from an old genesis file, and its data directory kee
 translation is part of such a chain's hash, and must never change.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

@@ -1,7 +1,5 @@
 """Recognises the format of a genesis file, and turns it into ours."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ There, a user has an account in each shard, with several tokens. Here, wallets s
 each recipient gets the sum of its balances in the genesis token, at its home.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Any, Final
 

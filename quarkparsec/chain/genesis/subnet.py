@@ -3,8 +3,6 @@
 All functions raise InvalidInput.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Final
 

@@ -7,8 +7,6 @@ Here, both become the rule `collect_base_fee`, as they are after the reward mana
 Malformed fields only cause warnings, because earlier releases have accepted anything in them.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.genesis.subnet_roles import is_activated

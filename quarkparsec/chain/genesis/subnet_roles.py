@@ -7,8 +7,6 @@ In block 0, subnet-evm activates its contracts first, and then writes `alloc` ov
 All functions raise InvalidInput.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.genesis.accounts import Entries

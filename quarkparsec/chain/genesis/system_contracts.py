@@ -4,8 +4,6 @@ This node makes no such calls, and derives the history contract. So an import na
 export for other nodes adds the ones that the chain lacks.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.fork import Fork

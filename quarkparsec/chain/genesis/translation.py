@@ -1,7 +1,5 @@
 """The draft of a genesis file that is translated from another node's format, and what the user is told about it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, Final
 

@@ -4,8 +4,6 @@ Unlike in JSON-RPC, a number may be decimal, have leading zeros or be a JSON num
 `0x`.
 """
 
-from __future__ import annotations
-
 import json
 import re
 from collections import deque
@@ -13,7 +11,7 @@ from collections.abc import Callable, Collection, Iterator
 from decimal import Decimal
 from difflib import get_close_matches
 from mmap import mmap
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quarkparsec.codec.json_parts import PART_BYTES, LargeObject, Part
 from quarkparsec.codec.json_text import JsonLimits, JsonPastLimit, genesis_limits, read_exact_json
@@ -21,9 +19,6 @@ from quarkparsec.crypto.checksum import is_mistyped
 from quarkparsec.errors import InvalidInput
 from quarkparsec.primitives.progress import Track, track_if_many, untracked
 from quarkparsec.types import RECIPIENT_BYTES, Recipient
-
-T = TypeVar("T")
-Word = TypeVar("Word", bound=str)
 
 COMMENT: Final = "comment"
 """The name of a field that every object may have, and that is ignored."""
@@ -103,7 +98,7 @@ class Fields:
     def members(self, entries: dict[str, Any]) -> None:
         self.entries = entries
 
-    def get(self, name: str, read: Callable[[Any], T], default: T = _REQUIRED) -> T:
+    def get[T](self, name: str, read: Callable[[Any], T], default: T = _REQUIRED) -> T:
         """Parse the field `name` with `read`.
 
         A missing or null field gives `default`, or an error if there is none.
@@ -118,7 +113,7 @@ class Fields:
         except InvalidInput as error:
             raise self.error(name, error) from error
 
-    def key(self, name: str, read: Callable[[Any], T]) -> T:
+    def key[T](self, name: str, read: Callable[[Any], T]) -> T:
         """Parse `name` itself with `read`, for an object whose names are data, such as addresses."""
         try:
             return read(name)
@@ -250,7 +245,7 @@ def read_list(value: object) -> list[Any]:
     return value
 
 
-def one_of(choices: Collection[Word]) -> Callable[[object], Word]:
+def one_of[Word: str](choices: Collection[Word]) -> Callable[[object], Word]:
     """Return a parser that accepts one of the lower-case `choices`, written in any case."""
 
     def read(value: object) -> Word:

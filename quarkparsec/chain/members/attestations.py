@@ -8,8 +8,6 @@ A block's hash covers all earlier blocks, so it attests them, too. "Members of b
 which the chain has had the signer's quorum, so that a signature counts for no other quorum.
 """
 
-from __future__ import annotations
-
 import struct
 from functools import lru_cache
 from typing import Final, NamedTuple

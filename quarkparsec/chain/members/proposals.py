@@ -13,8 +13,6 @@ has the proposal and its signatures in the `approval` of a change for its next b
 the new values take effect only later. Followers recompute the block's upcoming changes from that approval.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from hashlib import sha256
@@ -125,7 +123,7 @@ class Proposal(NamedTuple):
             found = cls(Hash32(parse_data(head[1])), int(head[2]), change)
             if str(found) == text and RuleChange.from_item(rlp.decode(change.encode())) == change:
                 return found
-        except (InvalidInput, OverflowError, TypeError, ValueError):
+        except InvalidInput, OverflowError, TypeError, ValueError:
             pass
         raise InvalidInput("the proposal has been edited; let `change-rules` write another one")
 

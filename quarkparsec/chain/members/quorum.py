@@ -3,8 +3,6 @@
 The threshold is above half. So two sets of signatures always have a member in common.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Final, NamedTuple

@@ -5,8 +5,6 @@ with members. Producers of revision 4 didn't withdraw such changes, and their ch
 decide about such a change when it is due (`root.members.attester`).
 """
 
-from __future__ import annotations
-
 from quarkparsec.chain.members.quorum import has_approvers
 from quarkparsec.chain.revisions import APPROVED_SCHEDULES, APPROVERS, EXPIRIES
 from quarkparsec.chain.rules import ChainRules, RuleChange, with_change

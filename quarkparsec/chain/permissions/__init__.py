@@ -1,7 +1,5 @@
 """Who may send transactions and create contracts: the accounts that the rules list, and those with `roles`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, NamedTuple
 

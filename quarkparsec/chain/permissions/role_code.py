@@ -1,7 +1,5 @@
 """The deployed code of the contracts in Roles.sol: for Cancun, optimized for 200 runs, without metadata."""
 
-from __future__ import annotations
-
 from typing import Final
 
 LIST_CODE: Final = bytes.fromhex(

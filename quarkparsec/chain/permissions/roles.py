@@ -6,8 +6,6 @@ shard (`state.spreading`). So a sender is checked with one read in its own shard
 A role holds from the next transaction on, in the order of the block. `runners.permits` reads them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from enum import IntEnum
 from typing import Final

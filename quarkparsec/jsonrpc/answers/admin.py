@@ -1,7 +1,5 @@
 """The answers that only operators get."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec import UNSET, UnsetType, field

@@ -4,8 +4,6 @@ In JSON, names are in camelCase, and an `int` is a hex quantity. None is null, a
 A field that is newer than release 0.11.0 needs a default, because commands also read that release's gateways.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Annotated, Any, Final, Self
 

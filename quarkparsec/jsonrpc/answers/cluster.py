@@ -1,7 +1,5 @@
 """The answer of `qp_getCluster`, and its parts. Moments are seconds since 1970, as in the timestamp of a block."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 from msgspec import field

@@ -3,8 +3,6 @@
 Whoever asks doesn't trust them, so cluster/network/ has stricter readers of its own.
 """
 
-from __future__ import annotations
-
 from quarkparsec.jsonrpc.answers.answer import Answer, HexData, HexHash, HexRecipient
 
 

@@ -1,7 +1,5 @@
 """The answers about the load, the index, shard keys, and the progress of a transaction."""
 
-from __future__ import annotations
-
 from typing import Annotated, Final, Literal
 
 from quarkparsec.jsonrpc.answers.answer import (

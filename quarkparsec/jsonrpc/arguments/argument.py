@@ -4,19 +4,15 @@
 default. It is an error if there is no default, or if there are more items than arguments.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from itertools import zip_longest
-from typing import Any, Final, NamedTuple, TypeVar
+from typing import Any, Final, NamedTuple
 
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.rpc_error import invalid_params
 
 REQUIRED: Final = object()
 """The sentinel in `Argument.default` of an argument that has no default."""
-
-T = TypeVar("T")
 
 
 class Argument(NamedTuple):
@@ -108,7 +104,7 @@ def parse_fields(
     return parsed
 
 
-def optional(
+def optional[T](
     fields: dict[str, Any], name: str, parse: Callable[[object], T], default: Any = None
 ) -> Any:
     """Parse the field `name`, or return `default` if it is missing or null. An error names the field."""
@@ -116,7 +112,7 @@ def optional(
     return default if value is None else _named(name, parse, value)
 
 
-def required(fields: dict[str, Any], name: str, parse: Callable[[object], T]) -> T:
+def required[T](fields: dict[str, Any], name: str, parse: Callable[[object], T]) -> T:
     """Parse the field `name`. Raises InvalidInput if it is missing or null."""
     value = fields.get(name)
     if value is None:
@@ -124,7 +120,7 @@ def required(fields: dict[str, Any], name: str, parse: Callable[[object], T]) ->
     return _named(name, parse, value)
 
 
-def _named(name: str, parse: Callable[[object], T], value: object) -> T:
+def _named[T](name: str, parse: Callable[[object], T], value: object) -> T:
     try:
         return parse(value)
     except InvalidInput as error:

@@ -6,12 +6,10 @@ wait. On others it is empty, so its state is that of the latest one; only the ne
 pool.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import suppress
 from enum import Enum
-from typing import Final, TypeVar, Union
+from typing import Final
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import rules_in_force
@@ -33,10 +31,10 @@ class Tag(Enum):
     FINALIZED = "finalized"
 
 
-Height = Union[int, Tag]
+Height = int | Tag
 """A block by number or tag."""
 
-BlockReference = Union[int, Tag, bytes]
+BlockReference = int | Tag | bytes
 """A block by number, tag or hash."""
 
 _TAGS: Final[dict[str, Height]] = {
@@ -47,8 +45,6 @@ _TAGS: Final[dict[str, Height]] = {
     "earliest": 0,
 }
 
-Wanted = TypeVar("Wanted")
-Found = TypeVar("Found")
 
 _HASH_TEXT_SIZE: Final = 66
 
@@ -122,7 +118,7 @@ async def resolve_state(node: Node, block: BlockReference) -> Epoch:
     return pending.number if pending else await resolve_epoch(node, block)
 
 
-async def read_together(
+async def read_together[Wanted, Found](
     node: Node,
     requests: Sequence[tuple[Wanted, BlockReference | None]],
     read: Callable[[Sequence[Wanted], Epoch], Awaitable[Sequence[Found | None]]],

@@ -8,8 +8,6 @@ Every transaction that the node shows is such an object. So `gasPrice` may stand
 a price that those two can give.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from typing import Any, Final, NamedTuple

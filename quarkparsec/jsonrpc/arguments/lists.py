@@ -1,7 +1,5 @@
 """Lists: the storage keys of eth_getProof and eth_getStorageValues, and the percentiles of eth_feeHistory."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Final, NamedTuple
 

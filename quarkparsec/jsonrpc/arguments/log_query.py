@@ -1,7 +1,5 @@
 """The filter object of eth_getLogs: a block hash or a range of blocks, and the logs to look for."""
 
-from __future__ import annotations
-
 from enum import Enum
 from typing import Final, NamedTuple
 

@@ -3,8 +3,6 @@
 They are passed on to the master and the slaves, so their sizes are limited, except for a signed block.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from typing import Final
 

@@ -5,8 +5,6 @@ have anvil's `blockHash`, and its names for the other fields. A call has no diff
 withdrawals, which are refused.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any, Final
 

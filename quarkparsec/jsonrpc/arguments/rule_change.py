@@ -1,7 +1,5 @@
 """The argument of admin_changeRules. A change is for ever, so a field with an unknown name is refused."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final, NamedTuple
 

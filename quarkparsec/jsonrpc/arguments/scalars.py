@@ -4,8 +4,6 @@
 messages (common/hexutil).
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

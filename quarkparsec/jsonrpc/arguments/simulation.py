@@ -1,7 +1,5 @@
 """The payload of eth_simulateV1: blocks with overrides and calls. The limits and their errors are geth's."""
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.jsonrpc.arguments.argument import FieldNames, as_list, optional

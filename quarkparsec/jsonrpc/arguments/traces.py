@@ -5,8 +5,6 @@ but not one that is longer than the node allows. `txIndex` is refused: shards ca
 block, but not within one.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.codec.durations import parse_duration_ms

@@ -9,8 +9,6 @@ There is at most one pause for each block. So a chain that makes no blocks still
 don't count: they cost their sender nothing, and make no block longer.
 """
 
-from __future__ import annotations
-
 from decimal import Decimal
 from typing import Final
 

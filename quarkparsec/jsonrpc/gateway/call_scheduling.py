@@ -8,16 +8,12 @@ many they have sent.
 An attempt at a heavy call is wasted. `HeavyCalls` remembers such functions, and limits what each client can waste.
 """
 
-from __future__ import annotations
-
 import heapq
 from itertools import count
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from quarkparsec.primitives.cache import Cache
 from quarkparsec.primitives.duty_cycle import DutyCycle
-
-Call = TypeVar("Call")
 
 SHARE: Final = 0.7
 """The part of a gateway's time that calls may take. Those of wallets need a quarter."""
@@ -42,7 +38,7 @@ REMEMBERED_MAX: Final = 4_096
 """The functions, and the clients, whose heavy calls are remembered."""
 
 
-class CallTurns(Generic[Call]):
+class CallTurns[Call]:
     """The time that a gateway has for calls, and the calls that wait for it."""
 
     def __init__(self) -> None:

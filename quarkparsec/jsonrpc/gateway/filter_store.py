@@ -7,8 +7,6 @@ A filter that nobody has read or written for five minutes is forgotten. If there
 filters are the largest loses the one that hasn't been used for the longest time.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict
 from typing import Final, NamedTuple
 

@@ -4,10 +4,8 @@ A shard stores only the contract's balance. Everything else follows from the roo
 any epoch. The code appears with the state that its first block begins with, so that other EVMs can run that block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.rules import ChainRules
@@ -23,13 +21,11 @@ from quarkparsec.state.history_contract import (
 )
 from quarkparsec.types import Epoch, Hash32, Wei, home_key
 
-Result = TypeVar("Result")
-
 ReadHash = Callable[[Epoch], Awaitable[Hash32]]
 """Reads the hash of a root block. Raises Unavailable."""
 
 
-async def with_history(
+async def with_history[Result](
     query: Query[Any, Result],
     stored: Result,
     head: RootBlock,

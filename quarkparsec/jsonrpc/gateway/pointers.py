@@ -7,8 +7,6 @@ slave, and then the slaves that the pointer names, however many slaves there are
 Pointers are kept in memory, and any may be lost, outdated or wrong. Then the search asks all slaves (search.py).
 """
 
-from __future__ import annotations
-
 import struct
 from typing import Final
 

@@ -5,8 +5,6 @@ the rest. When a shard takes part in the epochs again, the gateway offers it the
 Those that are in a block by then are refused, which does no harm. What an operator has cleared isn't offered.
 """
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Collection, Mapping
 from typing import Final

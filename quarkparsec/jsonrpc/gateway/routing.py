@@ -26,8 +26,6 @@ about all. A block that creates a contract makes both outdated:
 The directory doesn't know which contracts are anchors. The gateway reads the code of each once, to see that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final
 

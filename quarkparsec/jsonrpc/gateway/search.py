@@ -17,11 +17,9 @@ by multi-gets for the transaction, and here for its stage. Then it asks all slav
    one may have the transaction. So the search waits until others lead its shards. It fails if there are no others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from enum import Enum, auto
-from typing import Final, Generic, NamedTuple, Protocol, TypeVar
+from typing import Final, NamedTuple, Protocol
 
 from quarkparsec.errors import Elsewhere, QuarkparsecError, Unavailable
 from quarkparsec.limits import CATCH_UP_TIMEOUT_MS, REARRANGED_POLL_MS, SUCCESSOR_POLL_MS
@@ -37,11 +35,8 @@ from quarkparsec.wire.queries import (
     TransactionResponse,
 )
 
-Sought = TypeVar("Sought", FoundTransaction, FoundStatus)
-Seen = TypeVar("Seen", covariant=True)
 
-
-class SlaveResponse(Protocol[Seen]):
+class SlaveResponse[Seen](Protocol):
     """The answer of a slave."""
 
     @property
@@ -61,7 +56,7 @@ class SlaveResponse(Protocol[Seen]):
         """The version of the topology that the slave knew."""
 
 
-class SearchKind(NamedTuple, Generic[Sought]):
+class SearchKind[Sought: (FoundTransaction, FoundStatus)](NamedTuple):
     """What a search asks the slaves, and how it compares their answers."""
 
     request: Callable[[Hash32, int], FindTransaction | FindStatus]
@@ -95,7 +90,7 @@ class Begin(NamedTuple):
     topology: Topology
 
 
-class Answered(NamedTuple, Generic[Sought]):
+class Answered[Sought: (FoundTransaction, FoundStatus)](NamedTuple):
     """The answers or errors of the slaves, in the order of `AskSlaves`."""
 
     outcomes: Sequence[SlaveResponse[Sought] | QuarkparsecError]
@@ -118,7 +113,7 @@ class Pause(NamedTuple):
     duration_ms: int
 
 
-class Found(NamedTuple, Generic[Sought]):
+class Found[Sought: (FoundTransaction, FoundStatus)](NamedTuple):
     """The search is over."""
 
     found: Sought
@@ -134,7 +129,9 @@ class SearchFailed(NamedTuple):
     error: QuarkparsecError
 
 
-Effect = AskSlaves | Pause | Found[Sought] | Nowhere | SearchFailed
+type Effect[Sought: (FoundTransaction, FoundStatus)] = (
+    AskSlaves | Pause | Found[Sought] | Nowhere | SearchFailed
+)
 
 
 class _Round(Enum):
@@ -145,7 +142,7 @@ class _Round(Enum):
     BEHIND = auto()
 
 
-class Search(Generic[Sought]):
+class Search[Sought: (FoundTransaction, FoundStatus)]:
     """One search: step(event) → effect."""
 
     def __init__(self, query: SearchKind[Sought], epoch: int, keys: Sequence[ShardKey]) -> None:

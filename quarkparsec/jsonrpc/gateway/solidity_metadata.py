@@ -5,8 +5,6 @@ nobody can attach other sources to a contract than its author did. That doesn't 
 them: an author can end any code with any hash.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from hashlib import sha256

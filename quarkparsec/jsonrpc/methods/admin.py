@@ -1,7 +1,5 @@
 """admin_*: methods for operators, only on the admin port."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final

@@ -4,8 +4,6 @@ Unlike geth's debug methods, these can't harm the node, so they are on the publi
 than a long eth_call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """qp_*: the certificates of a chain's members, for bridges, light clients and other clusters."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """net_*: the network. A cluster's peers are other clusters."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.codec.quantities import quantity

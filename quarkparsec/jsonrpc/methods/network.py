@@ -1,7 +1,5 @@
 """qp_*: what other clusters ask for, to follow the chain or to check it. Bytes are in Base64, which is shorter."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Mapping
 from contextlib import suppress

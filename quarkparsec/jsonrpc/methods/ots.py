@@ -3,8 +3,6 @@
 It was made for the node Erigon, and doesn't start without erigon_getHeaderByNumber.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import orjson

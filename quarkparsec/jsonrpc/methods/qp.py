@@ -4,8 +4,6 @@ An *address* here is recipient ‖ shard key. If the recipient's entry has that 
 balance. Otherwise it has none (state/visibility.py).
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.creation import KeyChoice, network_key, random_key

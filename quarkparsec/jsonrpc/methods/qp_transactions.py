@@ -1,7 +1,5 @@
 """qp_*: follow a transaction, from its acknowledgement to its result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """debug_getRaw*: blocks, receipts and transactions in RLP."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock

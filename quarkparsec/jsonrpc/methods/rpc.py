@@ -4,8 +4,6 @@
 table that requests are dispatched by, so it can't name a method that doesn't exist or leave one out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final

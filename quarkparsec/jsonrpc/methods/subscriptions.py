@@ -1,7 +1,5 @@
 """eth_subscribe and qp_subscribe: notifications over a WebSocket, without asking again."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.errors import Rejected

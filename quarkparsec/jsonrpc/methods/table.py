@@ -4,8 +4,6 @@
 methods have a port of their own.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final
 

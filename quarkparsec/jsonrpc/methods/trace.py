@@ -1,7 +1,5 @@
 """trace_*: the calls of committed transactions, as Parity and its successors show them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import orjson

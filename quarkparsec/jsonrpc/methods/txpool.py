@@ -1,11 +1,9 @@
 """txpool_*: the transactions that wait in the pools of all shards."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
 from functools import wraps
-from typing import Any, Final, TypeVar
+from typing import Any, Final
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.quantities import data, quantity
@@ -17,8 +15,6 @@ from quarkparsec.jsonrpc.node import Node
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view
 from quarkparsec.shard.queries.pool import PooledTransaction, ReadPoolSize, ReadWaiting
 from quarkparsec.types import Recipient, ShardId
-
-Result = TypeVar("Result")
 
 
 async def get_status(node: Node) -> dict[str, str]:
@@ -83,7 +79,7 @@ async def read_waiting(node: Node, sender: Recipient | None) -> Sequence[PooledT
     return await _of_all_shards(node, read)
 
 
-async def _of_all_shards(
+async def _of_all_shards[Result](
     node: Node, read: Callable[[Sequence[ShardId]], Awaitable[Result]]
 ) -> Result:
     """Read all pools. If the shards are split meanwhile, start over: the new halves have taken transactions along."""

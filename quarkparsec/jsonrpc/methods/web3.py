@@ -1,7 +1,5 @@
 """web3_*: the node's software, and a hash function."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.codec.quantities import data

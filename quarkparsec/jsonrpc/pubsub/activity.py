@@ -5,8 +5,6 @@ shards know what has crossed between them, and which transactions they had. They
 and if there are many, they take turns. So on a busy chain, flows and transactions are a sample.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, Final, Protocol

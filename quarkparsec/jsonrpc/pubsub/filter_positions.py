@@ -8,8 +8,6 @@ After a rollback or a reorg, a client first gets the logs of the dropped blocks 
 *removed*. They are in no database any more, so the latest ones are kept here.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from typing import Final, NamedTuple

@@ -6,8 +6,6 @@ what happened after its position, and writes the new position. If another poll w
 event is returned once.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

@@ -4,8 +4,6 @@
 the same kind share the work for it.
 """
 
-from __future__ import annotations
-
 from typing import ClassVar, Final, Literal
 
 from msgspec import Struct

@@ -4,8 +4,6 @@ Thousands of filters may each match thousands of logs. So at first, their logs a
 when a client is ready for it, one page at a time, and each log is encoded at most once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import compress
 from typing import Final, NamedTuple

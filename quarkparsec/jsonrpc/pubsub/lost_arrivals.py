@@ -7,8 +7,6 @@ returns the transactions of the blocks since the last one. Some of those may hav
 The state of this search is in the poll's cursor, beside the number for each slave.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

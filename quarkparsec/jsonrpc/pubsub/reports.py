@@ -1,7 +1,5 @@
 """The contents of notifications, encoded once for all subscribers, and their WebSocket frames."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Any, Final, NamedTuple

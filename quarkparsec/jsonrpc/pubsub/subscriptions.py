@@ -4,10 +4,8 @@ A connection has a limited number of subscriptions, and a network may have as ma
 (`quotas.Shares` has the same rule for memory). So nobody can take them all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Hashable, Iterable
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from quarkparsec.errors import Unavailable
 from quarkparsec.jsonrpc.limits import SUBSCRIPTIONS_MAX, SUBSCRIPTIONS_PER_CONNECTION_MAX
@@ -15,11 +13,8 @@ from quarkparsec.jsonrpc.pubsub.filter_positions import FilterPosition
 from quarkparsec.jsonrpc.pubsub.kinds import SubscriptionKind
 from quarkparsec.jsonrpc.quotas import Shares
 
-Listener = TypeVar("Listener", bound=Hashable)
-Wanted = TypeVar("Wanted", bound=SubscriptionKind)
 
-
-class Subscription(NamedTuple, Generic[Listener]):
+class Subscription[Listener: Hashable](NamedTuple):
     """One client's interest in a kind."""
 
     id: str
@@ -28,7 +23,7 @@ class Subscription(NamedTuple, Generic[Listener]):
     """The latest block when it began. It only covers later ones."""
 
 
-class Subscriptions(Generic[Listener]):
+class Subscriptions[Listener: Hashable]:
     """All subscriptions of one gateway."""
 
     def __init__(self) -> None:
@@ -70,7 +65,7 @@ class Subscriptions(Generic[Listener]):
         """Return whether `subscription` is still active."""
         return subscription.id in self._by_listener.get(subscription.listener, ())
 
-    def kinds(self, wanted: type[Wanted]) -> list[Wanted]:
+    def kinds[Wanted: SubscriptionKind](self, wanted: type[Wanted]) -> list[Wanted]:
         """Return the kinds of the class `wanted` that have subscribers."""
         return [kind for kind in self._by_kind if isinstance(kind, wanted)]
 

@@ -5,8 +5,6 @@ balance from the shards' databases instead. With the pending fees, they must equ
 whose state root hasn't changed since the last count isn't counted again, so an idle chain costs nothing.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import RootBlock, ShardSummary

@@ -1,7 +1,5 @@
 """What each parser of arguments/ accepts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The objects of Ethereum's execution API that views/ makes: blocks, transactions, receipts, logs and proofs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final

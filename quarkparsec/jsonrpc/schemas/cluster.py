@@ -1,7 +1,5 @@
 """The objects that Ethereum doesn't have: shard blocks, acknowledgements, executions and tickets."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final

@@ -3,8 +3,6 @@
 A result's object has exactly the fields that its schema names, so a test notices when a view gains or loses one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Any, Final

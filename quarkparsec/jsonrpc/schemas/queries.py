@@ -1,7 +1,5 @@
 """The objects around calls and pools: what a call accessed, simulated blocks, waiting transactions, and the rules."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.fork import FORKS

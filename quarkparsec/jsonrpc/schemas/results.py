@@ -1,7 +1,5 @@
 """What each method of the public port returns."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final

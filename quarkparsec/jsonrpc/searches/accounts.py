@@ -1,7 +1,5 @@
 """Finds the transaction that has used a nonce, or has created a contract. The history of states gives its block."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """The search for calls (trace_filter). The shards name the transactions of its accounts, and those are traced."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.errors import PrunedHistory, TooManyResults

@@ -1,7 +1,5 @@
 """The time for a search that must be complete. Its refusal names the blocks that took half of that time."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.jsonrpc.limits import SEARCH_TIME_MS

@@ -4,8 +4,6 @@ The shards know these, except in blocks that an earlier release has executed, an
 first few of those are traced here. If any is left, the page says so.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """The blocks with transactions of some accounts, in order: a merge of the pages of all shards."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ The shards search side by side, a page at a time. Once they have found too much 
 block that exceeds the limit. Those that aren't there yet go on, because they may cut it further.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.log import LogFilter

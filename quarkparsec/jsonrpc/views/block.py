@@ -3,8 +3,6 @@
 `size` is the size of the RLP of an Ethereum block with this header and these transactions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The parts of a sharded chain that Ethereum doesn't have: the cluster, its moving shards, and shard blocks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The load of the last minute, as `qp_getLoad` shows it."""
 
-from __future__ import annotations
-
 from quarkparsec.codec.quantities import data
 from quarkparsec.jsonrpc.answers.qp import ContractLoad, Load, SlotLoad
 from quarkparsec.root.load.divisibility import slot_name

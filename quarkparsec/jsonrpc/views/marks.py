@@ -4,8 +4,6 @@ A client sees block e as the root block with the transactions of all its shards 
 its transactions, logs and gas from the beginning of its own block, and a client from the beginning of the root block.
 """
 
-from __future__ import annotations
-
 from functools import lru_cache
 
 from quarkparsec.chain.block import RootBlock

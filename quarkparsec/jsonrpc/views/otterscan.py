@@ -1,7 +1,5 @@
 """Blocks and transactions as the explorer Otterscan wants them: without what it doesn't show."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Merkle proofs in JSON: the AccountProof of execution-apis, and the steps to it from the block's header."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any

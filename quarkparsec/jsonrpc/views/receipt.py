@@ -1,7 +1,5 @@
 """The receipts of a block in JSON (`shard.queries.receipt_json`), with Besu's `revertReason`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The rules of a block in JSON, and their changes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.chain.block import RootBlock

@@ -1,7 +1,5 @@
 """A simulated block in JSON: a block, and the results of its calls (EthSimulateBlockResultSingleSuccess)."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.header import Header

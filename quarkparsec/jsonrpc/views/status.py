@@ -3,8 +3,6 @@
 `types.Stage` explains the stages, and `chain/serial_order.py` the serial order.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Literal
 

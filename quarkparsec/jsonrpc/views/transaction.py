@@ -4,8 +4,6 @@ Its fields depend on its type. A native transaction shows the signed shard keys.
 paid, or the maximum price while the transaction is in the pool. Then all fields about its block are null.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

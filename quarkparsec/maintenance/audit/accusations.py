@@ -3,8 +3,6 @@
 An accused block is executed on this node's state before it, by the code with which a follower imports it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from quarkparsec.chain.block import RootBlock

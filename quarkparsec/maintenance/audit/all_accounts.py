@@ -1,7 +1,5 @@
 """Iterates over the accounts of all shards after a block, as if they were one chain: for exports and dumps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import partial
 from itertools import groupby

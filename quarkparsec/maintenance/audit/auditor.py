@@ -23,8 +23,6 @@ first replica, because the others have the same hashes. A lagging replica is che
 The databases are copies. A shard that was killed is first brought to the end of its last epoch.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence

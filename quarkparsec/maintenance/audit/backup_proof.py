@@ -8,8 +8,6 @@ Release 0.9.0 didn't keep all data that this needs, and neither does a chain tha
 backups must still open, so without an anchor they get a warning instead of a refusal.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from quarkparsec.chain.genesis import Genesis

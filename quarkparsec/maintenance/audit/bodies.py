@@ -6,8 +6,6 @@ receipts. Only execution can verify the rest (the content of receipts, balances 
 `replaying` checks that.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Set
 from typing import Final
 

@@ -5,8 +5,6 @@ it is committed; here the root chain is read directly. Likewise, a shard may not
 its other half may still be a copy of the whole shard.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from quarkparsec.chain.block import RootBlock

@@ -7,8 +7,6 @@ geth and Besu call Ethereum's system contracts in every block, and fail or log e
 for them gets the ones that the chain lacks.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any, Final

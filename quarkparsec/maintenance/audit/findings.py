@@ -4,8 +4,6 @@ Where possible, a check continues after a finding, so that one audit reports eve
 decoded (Corrupt, InvalidInput) are a finding like any other: the audit reports what would stop a shard.
 """
 
-from __future__ import annotations
-
 from types import TracebackType
 from typing import Final, Literal, NamedTuple
 

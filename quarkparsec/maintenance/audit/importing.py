@@ -11,8 +11,6 @@ A development chain can't be followed. Its user may choose a block's base fee, s
 two checks apply to it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Final
 

@@ -5,8 +5,6 @@ epoch was summed, too, each shard's balances must have changed by what its legs 
 split, the old shard is compared with the sum of its two halves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Final, NamedTuple
 

@@ -11,8 +11,6 @@ If the replay of a shard can't continue, it is aborted, together with the shards
 others continue. If this node itself fails to execute a block, that is an ExecutionFault, and not a finding.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final
 
@@ -254,7 +252,7 @@ class ClusterReplay:
             return (
                 EpochImport(self._genesis, self._chain, root, parent, bodies) if bodies else None
             )
-        except (Corrupt, InvalidInput):
+        except Corrupt, InvalidInput:
             return None
 
     def _replay_shard(

@@ -9,8 +9,6 @@ So nothing in a damaged database is trusted unless the root chain confirms it, a
 chain's head. An earlier copy is verified completely: every block, and every trie of its state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Final
 
@@ -189,7 +187,7 @@ def _read_matching_block(
         if block is None:
             record = source.sealed_record()
             block = None if record is None else record.block
-    except (Corrupt, PrunedHistory):
+    except Corrupt, PrunedHistory:
         return None
     return block if block is not None and block.hash == block_hash else None
 

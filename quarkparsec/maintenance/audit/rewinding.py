@@ -8,8 +8,6 @@ A key must never sign two histories. So the current producer can't rewind, and a
 cluster rewinds past a certified block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Final, NamedTuple
 

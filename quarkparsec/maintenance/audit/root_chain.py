@@ -7,8 +7,6 @@ In a pruned chain, the oldest kept block and the landmarks before it are only ch
 `network.certified_chain` checks the members' certificates of them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import Final
 

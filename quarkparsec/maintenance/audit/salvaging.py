@@ -9,8 +9,6 @@ they are committed. Clients may have their receipts, so they are kept, unless a 
 without them. Keeping an uncommitted block is safe, because a new etcd leader could have committed it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 

@@ -11,8 +11,6 @@ listed as garbage is ignored, however much of it is left. Collected storage has 
 only back to the end of the last sweep.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator, Mapping
 from functools import partial

@@ -6,8 +6,6 @@
 A range has no signature if the chain has no producer, or if the cluster couldn't sign at the time.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from typing import Final

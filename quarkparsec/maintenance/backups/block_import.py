@@ -1,7 +1,5 @@
 """Offline block import: appends blocks to a stopped chain, with a follower's checks (`audit.importing`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Final
 

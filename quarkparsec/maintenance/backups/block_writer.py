@@ -5,8 +5,6 @@ second writer, as after a failover, only stores some blocks twice. A file counts
 restore's checks of hashes and signatures, and has been read back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from itertools import islice

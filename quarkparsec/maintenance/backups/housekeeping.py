@@ -5,8 +5,6 @@ a block. Files vanish through lifecycle rules, clean-up jobs and mistakes. So it
 at a time, and stores missing blocks again. If those are pruned, only a new full backup leads to the head.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from contextlib import suppress

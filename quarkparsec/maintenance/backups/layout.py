@@ -11,8 +11,6 @@ An encrypted file also ends with `.age`. The cluster can't read it, so names and
 retention need. A name has its file's checksum, so two writers never store different bytes under one name.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from collections.abc import Collection

@@ -7,8 +7,6 @@ until the operator has given that block up: by a restore to an earlier block, by
 `--backup-take-over`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from typing import Final, NamedTuple, Protocol

@@ -1,10 +1,8 @@
 """Reads and writes a repository's records, through the few operations that folders and buckets share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Final, Protocol, TypeVar
+from typing import Final, Protocol
 
 import msgspec
 
@@ -34,8 +32,6 @@ RECORD_BYTES_MAX: Final = 4 * 2**20
 
 READS_MAX: Final = 2
 """How often a file is read before it counts as damaged. Its bytes may have changed only on their way."""
-
-_Record = TypeVar("_Record")
 
 
 class PlaceFull(Unavailable):
@@ -268,20 +264,20 @@ class Repository:
 
     # --- records
 
-    def _read_if_valid(self, path: str, kind: type[_Record]) -> _Record | None:
+    def _read_if_valid[Record](self, path: str, kind: type[Record]) -> Record | None:
         """Read the record at `path`; None if it is missing or malformed."""
         with suppress(Corrupt):
             return self._read(path, kind)
         return None
 
-    def _read(self, path: str, kind: type[_Record]) -> _Record | None:
+    def _read[Record](self, path: str, kind: type[Record]) -> Record | None:
         """Read the record at `path`; None if it is missing. Raises Corrupt if it is malformed."""
         for _ in range(READS_MAX - 1):
             with suppress(Corrupt):
                 return self._read_once(path, kind)
         return self._read_once(path, kind)
 
-    def _read_once(self, path: str, kind: type[_Record]) -> _Record | None:
+    def _read_once[Record](self, path: str, kind: type[Record]) -> Record | None:
         text = self.files.read(path, RECORD_BYTES_MAX)
         with malformed_as(Corrupt, f"{self}/{path} is damaged"):
             return None if text is None else read_typed_json(text, kind)

@@ -4,8 +4,6 @@ The plan uses only file names and records, and lists one group of block files at
 files' contents.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress

@@ -4,8 +4,6 @@ Retention counts verified full backups, and never reads a clock. So neither a wr
 backups can delete the last good one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

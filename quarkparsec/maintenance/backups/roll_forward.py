@@ -8,8 +8,6 @@ Two rules can prevent valid blocks from being restored:
   only follow.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from operator import attrgetter

@@ -3,8 +3,6 @@
 No error repeats a value that may hold a credential.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import pairwise

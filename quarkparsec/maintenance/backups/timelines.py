@@ -7,8 +7,6 @@ A timeline is *current* if it is the latest one, or may have been written after 
 the current timeline, and asks if there are several.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple, Protocol

@@ -7,8 +7,6 @@ end.
 The cluster may be running. Files that expire meanwhile, and certificates that arrive meanwhile, are no damage.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from typing import Final, NamedTuple, Protocol
 

@@ -16,8 +16,6 @@ of a new contract's home. *Payouts* sent to their homes what contracts had paid 
 A header commits to its legs in this encoding, so a converted block keeps it (`Legs.original`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any, NamedTuple

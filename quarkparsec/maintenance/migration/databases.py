@@ -1,7 +1,5 @@
 """Converts copies of the databases of data format 2 in place. No block and no state root changes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

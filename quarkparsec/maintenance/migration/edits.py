@@ -1,7 +1,5 @@
 """Direct edits of a shard's stored state, without transactions: buffered in memory, and sealed as one epoch."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Converts a cluster.json of data format 2 to the current fields."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

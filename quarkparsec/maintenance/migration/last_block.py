@@ -5,8 +5,6 @@ the block's body durable. So the transactions run in the current EVM, each on th
 the legs are applied directly. The result is accepted only if it has the header's receipts root and state root.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Set
 from itertools import islice
 from typing import Final

@@ -8,8 +8,6 @@
 No wei is created or burned. The block depends only on the old chain, so every copy of that gives the same block.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from functools import reduce

@@ -13,9 +13,7 @@ move has ended, and the copy is deleted.
 Until the cutover, copying continues without a master. The next master resumes the move, or ends it.
 """
 
-from __future__ import annotations
-
-from typing import NamedTuple, Union
+from typing import NamedTuple
 
 from quarkparsec.types import Hash32, ShardId
 from quarkparsec.wire.moves import (
@@ -104,17 +102,17 @@ class ShardsAssigned(NamedTuple):
     shards: frozenset[ShardId]
 
 
-Event = Union[
-    FetchShard,
-    CompleteCopy,
-    EndMove,
-    MasterUp,
-    MasterDown,
-    CopyIsClose,
-    CopyIsComplete,
-    CopyHasFailed,
-    ShardsAssigned,
-]
+Event = (
+    FetchShard
+    | CompleteCopy
+    | EndMove
+    | MasterUp
+    | MasterDown
+    | CopyIsClose
+    | CopyIsComplete
+    | CopyHasFailed
+    | ShardsAssigned
+)
 
 
 # --- effects
@@ -156,7 +154,7 @@ class Adopt(NamedTuple):
     move: MoveId
 
 
-Effect = Union[SendReport, Copy, Complete, Discard, Adopt]
+Effect = SendReport | Copy | Complete | Discard | Adopt
 
 
 class Arrival:

@@ -17,8 +17,6 @@ A slave that is to leave is drained: its shards move one after the other to the 
 last one has moved, the slave is removed. If a move fails, the drain ends, and can be requested again.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping
 from typing import Any, Final, get_args
@@ -550,7 +548,10 @@ TRANSITIONS: Final[Mapping[type, Mapping[type, _Transition]]] = {
 REPORTS: Final[Mapping[type, Mapping[type, _Transition]]] = {
     CopyProgress: {AwaitingCopy: Mover._note_progress},
     CopyCaughtUp: {AwaitingCopy: Mover._hold},
-    Arrived: {AwaitingArrival: Mover._write_topology, AwaitingCopy: Mover._fail_resumed},
+    Arrived: {
+        AwaitingArrival: Mover._write_topology,
+        AwaitingCopy: Mover._fail_resumed,  # type: ignore[dict-item]  # mypy takes the first entry's type
+    },
     MoveFailed: {
         AwaitingCopy: Mover._fail_unless_opening,
         **dict.fromkeys((AwaitingHold, Deferred, AwaitingArrival), Mover._fail_with_reason),

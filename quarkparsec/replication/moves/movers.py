@@ -6,8 +6,6 @@ A copy survives a master failover. The standbys are told which copies are under 
 for their reports instead of ordering them again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

@@ -4,8 +4,6 @@ A host fails with all its replicas. So a new replica goes to a host with the few
 even if that means waiting for a slave. `quarkparsec.replication.placement` chooses all other moves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from typing import Final, NamedTuple
 

@@ -15,9 +15,7 @@
 Until WritingTopology, any other failure ends the move: the shard stays where it is, and keeps working.
 """
 
-from __future__ import annotations
-
-from typing import NamedTuple, Union
+from typing import NamedTuple
 
 from quarkparsec.primitives.effects import Tick, WakeAt
 from quarkparsec.root.states import Held, Rearranged
@@ -131,7 +129,7 @@ class RejectedByRoot(NamedTuple):
     """The shard of the refused request; None if the request was to remove a slave."""
 
 
-Event = Union[SlaveUp, SlaveDown, Reported, Held, RejectedByRoot, Rearranged, Tick]
+Event = SlaveUp | SlaveDown | Reported | Held | RejectedByRoot | Rearranged | Tick
 
 
 # --- effects
@@ -168,4 +166,4 @@ class Dismiss(NamedTuple):
     name: str
 
 
-Effect = Union[SendOrder, HoldShard, ReleaseShard, Rearrange, Dismiss, WakeAt]
+Effect = SendOrder | HoldShard | ReleaseShard | Rearrange | Dismiss | WakeAt

@@ -14,8 +14,6 @@
 9. No wait blocks other steps for ever: each ends at a deadline, and `view` says what is awaited.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Sequence, Set
 from typing import Final, NamedTuple

@@ -10,8 +10,6 @@ A minute that has first one sender's payments and then many senders' calls of on
 So the senders must divide in every fifth of it.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Mapping
 from typing import Final, NamedTuple

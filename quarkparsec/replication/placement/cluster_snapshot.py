@@ -1,7 +1,5 @@
 """The planner's snapshot of a cluster: where the replicas are, which of them work, and where there is free space."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence, Set
 from dataclasses import dataclass, field, replace

@@ -1,7 +1,5 @@
 """The autopilot's part for masters and etcd members: when `control_planner`'s next change is made, and its texts."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Final, NamedTuple
 

@@ -4,8 +4,6 @@ Masters and members keep their names when they go to another host. The *roster* 
 the launchers run what it says. etcd has a list of its own, the *membership*, which the planner keeps in step with it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Set
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -23,8 +23,6 @@ While the autopilot is paused, nothing counts as failed, and zones matter only f
 member that the operator runs is only ever moved at an operator's request.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence, Set
 from types import MappingProxyType
 from typing import Final, NamedTuple

@@ -2,8 +2,6 @@
 paused.
 """
 
-from __future__ import annotations
-
 from msgspec import Struct
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Failure detection by timeout, for slaves, masters and etcd members."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Set
 from typing import Final
 

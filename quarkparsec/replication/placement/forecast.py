@@ -1,7 +1,5 @@
 """Dry runs of the planner: what a change of the desired state would lead to, simulated before anything moves."""
 
-from __future__ import annotations
-
 from collections.abc import Set
 from dataclasses import replace
 from itertools import product

@@ -18,8 +18,6 @@ Rules 3 to 6 move only shards whose replicas all work, and never put more on one
 `control_planner` has the rules for masters and etcd members.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace

@@ -1,18 +1,14 @@
 """The autopilot's exponential back-off after failed moves."""
 
-from __future__ import annotations
-
 from collections.abc import Hashable
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 RETRY_MS: Final = (10_000, 3_600_000)
 """The pause of all moves after a failure, and the longest pause of the move that failed. That move first waits
 twice as long as the others."""
 
-Target = TypeVar("Target", bound=Hashable)
 
-
-class Retries(Generic[Target]):
+class Retries[Target: Hashable]:
     """Exponential back-off for the targets of failed moves. The pause doubles with each failure."""
 
     def __init__(self) -> None:

@@ -14,8 +14,6 @@ Dozens of tokens may share a slave, and each spreading changes the load, or outl
 that the same minute has shown, all of this must hold again, for some seconds.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Container
 from typing import Final

@@ -5,8 +5,6 @@ copy's state. It must give the same header again, and that must fit the root cha
 the one that the root chain names, the copy's whole state is what the cluster agreed on.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, NamedTuple
 

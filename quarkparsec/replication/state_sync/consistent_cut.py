@@ -6,8 +6,6 @@ A copy only goes forward, by executing the blocks that it lacks. Going back woul
 and which lacks the storage that garbage collection deletes after a split.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from quarkparsec.chain.block import ShardBlock

@@ -1,7 +1,5 @@
 """The client of a snapshot transfer: asks for a shard's rows piece by piece, for a move, a replica or a backup."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.primitives.store import WriteBatch

@@ -8,8 +8,6 @@ Every slave learns of a ban (`replicator`). Pools enforce it at their entrance, 
 transaction back: a journal, a replica, a gateway or a client.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain

@@ -9,8 +9,6 @@ failover, a move and a split only change who leads. docs/specification/txpools.m
 The driver calls a method for each event, and then sends `requests`.
 """
 
-from __future__ import annotations
-
 import contextlib
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence

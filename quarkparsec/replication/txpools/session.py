@@ -1,7 +1,5 @@
 """Set reconciliation: a leader's record of another slave's copies, and the requests that bring them up to date."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator
 from itertools import islice

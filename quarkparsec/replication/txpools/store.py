@@ -1,7 +1,5 @@
 """The transactions on one slave: those in its txpools, and copies outside them. Also admits copies to a txpool."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import chain

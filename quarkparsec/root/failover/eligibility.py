@@ -14,8 +14,6 @@ report counts less. Otherwise one slow slave would depose the leaders on the hea
 A disk that has stalled or failed may soon do so again. So its slave gets its shards back only after a back-off.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable
 from typing import Final

@@ -14,8 +14,6 @@ the slaves, but not them call it. So a master that has given way backs off. It w
 unless more shards would have a quorum, and it gives the slaves more time when it leads.
 """
 
-from __future__ import annotations
-
 from collections.abc import Set
 from typing import Final, NamedTuple
 

@@ -11,9 +11,7 @@ A master may lead only if its database has every entry of the root log (`root_lo
 4. Any other database that isn't in the log has to copy the chain from the leading master.
 """
 
-from __future__ import annotations
-
-from typing import Final, NamedTuple, Union
+from typing import Final, NamedTuple
 
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.primitives.store import Reader
@@ -70,7 +68,7 @@ class Wait(NamedTuple):
     reason: str
 
 
-Step = Union[BeginLog, Lead, JoinLog, CatchUp, CopyChain, Wait]
+Step = BeginLog | Lead | JoinLog | CatchUp | CopyChain | Wait
 
 
 def next_step(mine: Position | None, chain: Reader, log: LogState, *, is_first: bool) -> Step:

@@ -4,8 +4,6 @@ TCP hides a loss, but often waits 200 ms for it. An epoch has several round trip
 slows the whole chain. Losses are counted, not times: a busy machine is slow, too, and another leader wouldn't help.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict, deque
 from typing import Final, NamedTuple
 

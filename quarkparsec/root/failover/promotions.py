@@ -11,8 +11,6 @@
 The root machine checks each promotion against its head, so an outdated answer does no harm.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple

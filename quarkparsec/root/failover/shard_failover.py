@@ -13,8 +13,6 @@ if it doesn't join for long, another one gets its turn: perhaps the leader can't
 A leader that has joined but is unable is deposed at once, with the epoch that it is in: that epoch may never end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from typing import Final
 

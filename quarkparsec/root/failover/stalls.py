@@ -8,11 +8,9 @@ A slow disk isn't a faulty disk. So a write is compared with the disk's previous
 disks that could take over (`is_outlier`).
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Hashable, Mapping
-from typing import Final, Generic, TypeVar
+from typing import Final
 
 from quarkparsec.limits import STALL_MS
 from quarkparsec.wire.health import DiskState
@@ -25,8 +23,6 @@ RECENT_MS: Final = 15_000
 
 PAUSE_MS: Final = 3_000
 """A longer time between two checks means that the process was paused, which says nothing about its disk."""
-
-Key = TypeVar("Key", bound=Hashable)
 
 
 class DiskHealthDetector:
@@ -93,7 +89,7 @@ def is_outlier(disk: DiskState, quorum_latency_ms: int) -> bool:
     return disk.waiting_ms >= STALL_MS and disk.waiting_ms > 2 * quorum_latency_ms
 
 
-class StallDetector(Generic[Key]):
+class StallDetector[Key: Hashable]:
     """Measures for how long processes or replicas have had work without getting further."""
 
     def __init__(self) -> None:

@@ -12,8 +12,6 @@ A block from the future of the follower's clock isn't invalid either. It waits u
 Empty blocks need no shard, so many in a row are written at once.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress

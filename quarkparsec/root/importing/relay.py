@@ -4,8 +4,6 @@ They travel with messages that the master repeats, and it knows when a shard has
 protocol among themselves. Only the master learns which shard has executed each ticket.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 

@@ -12,8 +12,6 @@ Up to the first block of a migrated chain, base fees and gas limits followed oth
 and the genesis file has the hash of that block.
 """
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from quarkparsec.chain.block import RootBlock, ShardSummary

@@ -6,8 +6,6 @@ Tallies have only the runs of calls. A slave spends up to three times as much ag
 borrows. So a slave that does nothing else can be full when runs take a quarter of its time, or less with borrowing.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from statistics import median

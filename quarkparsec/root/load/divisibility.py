@@ -1,8 +1,6 @@
 """Scalability analysis: whether a load would divide among more slaves. Splits, spreading and `qp_getLoad` all use
 it."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.codec.quantities import data

@@ -1,7 +1,5 @@
 """When a block counts as full, and how soon the next may then follow."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.block import RootBlock

@@ -3,8 +3,6 @@
 This is kept apart from the epochs' statistics, because reads alone can saturate a gateway.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from statistics import median_low
 from typing import Final, NamedTuple

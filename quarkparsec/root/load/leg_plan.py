@@ -7,8 +7,6 @@ order, and whose calls.
 4. *Deal* the calls without a group. They stay in their shard, and only a surplus moves.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Collection, Mapping, Sequence
 from math import ceil

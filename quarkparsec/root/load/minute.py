@@ -1,8 +1,6 @@
 """Load statistics: a sliding one-minute window of the shards' call counts, with one bounded bucket for each
 second, and the slaves' and gateways' use of cores."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field

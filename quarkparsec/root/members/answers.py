@@ -1,7 +1,5 @@
 """What a master tells gateways and light clients about the chain's members."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import islice
 

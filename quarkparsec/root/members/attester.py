@@ -12,8 +12,6 @@ Not every copy can be noticed. So after each start, a follower first *recalls* i
 its sources.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import Any, Final, NamedTuple
 

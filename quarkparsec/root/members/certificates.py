@@ -8,8 +8,6 @@ A *checkpoint* is a block with a round number. Members sign no later block until
 is kept. So a certificate is near any old block, also one from a time in which the members were offline.
 """
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import Final
 

@@ -6,8 +6,6 @@ Every cluster does that by itself, with the attestations that it receives. Its c
 - if it lacks one, it doesn't produce (`signers.role`), and if it has another block there, that is orphaned.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Collection, Iterable, Sequence
 from typing import Any, Final, NamedTuple

@@ -11,8 +11,6 @@ sync needs for any later block (`network.certified_chain`). The digest is of cer
 two by accident.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from dataclasses import replace
 from itertools import islice

@@ -5,8 +5,6 @@ block, a member also signs that block's *roundings*: 13, 12 and 8 for block 13. 
 apart then share a recent one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final, NamedTuple
 

@@ -7,8 +7,6 @@ over.
 The operator names only a hash. The block is stored once a source has sent it, because all sources may prune it.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.block import RootBlock

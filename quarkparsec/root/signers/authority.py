@@ -13,8 +13,6 @@ key raises the second part, and an appointment the first. So a deposed producer 
 docs/specification/signatures.md has the same rules for other clients, under "Who may sign".
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import pairwise

@@ -14,8 +14,6 @@ block that it doesn't have. A retired key's signature stops nothing: it may have
 A producer without the key still makes blocks, which nobody can follow. One later signature covers them all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
 

@@ -8,8 +8,6 @@ members, only their appointments can be ahead.
 A chain that contradicts one of those has *orphaned* blocks: no continuing history includes them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import reduce

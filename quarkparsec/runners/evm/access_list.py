@@ -9,8 +9,6 @@ precompiled contracts, coinbase, and accounts that delegate with this transactio
 Entries that the caller has given stay in front, because it may have chosen the key with them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 from quarkparsec.chain.creation import create_address

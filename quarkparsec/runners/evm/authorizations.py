@@ -8,8 +8,6 @@ the authority's home account. The chain id of a shard key means the account with
 one that the transaction sees.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.chain_ids import split_chain_id

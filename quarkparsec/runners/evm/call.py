@@ -6,8 +6,6 @@ The state shows the accounts of all shards (shard/calls/cluster_state.py), so a 
 `out_of_time` stops a call that takes too long.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Set
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ input could be abused. Instead, the callee reads it in place: the caller is susp
 Only the parts that are read are copied, and reading costs gas.
 """
 
-from __future__ import annotations
-
 from typing import Final, Protocol
 
 COPIED_BYTES_MAX: Final = 1024

@@ -15,8 +15,6 @@ and the lists of roles.
 By default (`any_key`), there is no such rule: any contract may call any other.
 """
 
-from __future__ import annotations
-
 from quarkparsec.runners.block_context import STUB, STUB_HASH
 from quarkparsec.runners.evm.world import World
 from quarkparsec.state.account import delegate_of

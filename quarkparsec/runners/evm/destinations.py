@@ -5,8 +5,6 @@ Init code can be different each time, with up to 48 KB for 36,000 gas, so it isn
 regular expression reads it up to the jump's destination, from the nearest instruction that is already known.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Final
 

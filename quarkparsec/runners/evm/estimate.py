@@ -18,8 +18,6 @@ Most calls can't notice their limit. Their first run may show the lowest one tha
 needs no further run.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial, reduce

@@ -1,7 +1,5 @@
 """The exceptions that end a frame, and their messages: geth's (core/vm/errors.go), because tools look for them."""
 
-from __future__ import annotations
-
 from typing import Final
 
 

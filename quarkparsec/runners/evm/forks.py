@@ -1,7 +1,5 @@
 """The EVM's rules in each fork, which follow from its features (`chain.fork`)."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Final
 

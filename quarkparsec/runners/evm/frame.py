@@ -3,8 +3,6 @@
 The stack contains only ints. The interpreter checks its bounds before each instruction, so they aren't checked here.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgspec import Struct

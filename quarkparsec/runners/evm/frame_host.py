@@ -6,8 +6,6 @@ puts the arguments on the frame's stack and into its memory, which the machine d
 the EVM's.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.rows import RowPlace, row_of

@@ -4,8 +4,6 @@ A frame ends in one of three ways. It *halts*: the caller gets its output and th
 same, but its effects are undone. Or it *fails*: its effects are undone, and all its gas is lost.
 """
 
-from __future__ import annotations
-
 import sys
 from typing import Final
 

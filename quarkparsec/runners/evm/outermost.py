@@ -1,7 +1,5 @@
 """The outermost frame, which transactions (`runner`) and unsigned calls (`call`) have in common."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from quarkparsec.chain.creation import create_address

@@ -1,7 +1,5 @@
 """The rules of a fork, as tables: what each opcode does and costs, and the precompiled contracts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 

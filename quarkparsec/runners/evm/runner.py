@@ -12,8 +12,6 @@ is undone, the journal notes the fault, and the plain interpreter tries again. B
 journal itself, its undo log may be wrong. Then the error is raised on, and the whole draft of the block is dropped.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from traceback import walk_tb
 
@@ -69,7 +67,7 @@ def run_in_evm(
     for _ in range(2):
         try:
             return _run_once(rules, journal, transaction, block, terms, trial)
-        except (QuarkparsecError, InvariantBroken, OutOfTime):
+        except QuarkparsecError, InvariantBroken, OutOfTime:
             raise
         except Exception as error:
             if _must_end_run(error):
@@ -107,7 +105,7 @@ def run_batch(
         world.signature_checks = journal.signature_checks
         try:
             return rules.run_batch(world, calls, read_word, reports_accesses)  # type: ignore[no-any-return]
-        except (QuarkparsecError, InvariantBroken):
+        except QuarkparsecError, InvariantBroken:
             raise
         except Exception as error:
             if _must_end_run(error):
@@ -160,7 +158,7 @@ def _run_once(
         end(world)
     except KeysNeeded as stop:
         return _missing(journal, transaction, stop)
-    except (QuarkparsecError, InvariantBroken):
+    except QuarkparsecError, InvariantBroken:
         if not journal.accounts.missing:
             raise
         return _missing(journal, transaction)  # the error may be due to placeholders

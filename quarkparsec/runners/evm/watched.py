@@ -9,8 +9,6 @@ The watcher learns what geth tells its tracers (core/tracing): a call that can't
 it is nested too deeply, is reported as one that failed. A contract that destroys itself counts as a call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final, NamedTuple, Protocol
 

@@ -3,8 +3,6 @@
 Everything that a failed frame must undo is in the journal's undo log or in the fields that `checkpoint` copies.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -7,8 +7,6 @@ Decoding is as strict as in Solidity's contracts: data that is too short, or has
 In addition, values can't share their data, so they are never larger than it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from typing import Final, NamedTuple

@@ -5,8 +5,6 @@ numbers without a limit: division rounds down, and the remainder has the sign of
 afterwards is an overflow, as in Solidity.
 """
 
-from __future__ import annotations
-
 import operator
 import re
 from collections.abc import Callable, Mapping

@@ -5,8 +5,6 @@ would keep it, and all that it refers to. It is noted here instead: Lua gets Non
 runtime raises the exception again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import cache
 from inspect import Parameter, signature

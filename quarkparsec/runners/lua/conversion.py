@@ -3,8 +3,6 @@
 Whatever a program gives is checked here. A wrong value raises ProgramError, so the program reverts with a reason.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from lupa.lua54 import lua_type

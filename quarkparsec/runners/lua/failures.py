@@ -1,7 +1,5 @@
 """How a program fails, and what its caller gets to see: the revert data that Solidity's contracts return."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.errors import QuarkparsecError

@@ -7,8 +7,6 @@
 A program begins with these lines, and names the functions of other contracts in the same way.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 from functools import lru_cache

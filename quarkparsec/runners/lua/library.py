@@ -4,8 +4,6 @@ execution/library.lua has the rest.
 Each function gets the running program, and the values from Lua.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from functools import lru_cache
 from typing import Any, Final

@@ -5,8 +5,6 @@ because tools append the constructor's arguments to it; no source begins with a 
 of the same source.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any, Final
 

@@ -5,8 +5,6 @@ functions and the parts before it, and returns its own functions. When all parts
 else: files, the clock, modules, and every way to Python but the host's functions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from importlib.resources import files
 from typing import Any, Final, NoReturn

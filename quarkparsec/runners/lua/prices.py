@@ -6,8 +6,6 @@ Gas buys time: 2²⁴ gas must take under a second, so one gas buys 30 to 50 ns.
 Prices are rules of the chain: a block is always executed with those of its revision.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Final

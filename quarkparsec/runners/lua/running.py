@@ -7,8 +7,6 @@ No exception passes through Lua, which would keep it, and all that it refers to.
 ends the program, and then it is raised again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -7,8 +7,6 @@ remembers. The transaction then keeps the script, so its further calls cost less
 The parts in translation/ do the work, in a Lua runtime of their own in which no program ever runs.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Final, NamedTuple
 

@@ -5,10 +5,8 @@ another one, and soon again. So those that are too many are dropped one by one. 
 because Lua hardly ever returns memory.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Final, Generic, Protocol, TypeVar
+from typing import Final, Protocol
 
 from quarkparsec.limits import SPARE_RUNTIME_BYTES_MAX, SPARE_RUNTIMES_MAX
 
@@ -23,10 +21,7 @@ class Reusable(Protocol):
     def bytes_used(self) -> int: ...
 
 
-T = TypeVar("T", bound=Reusable)
-
-
-class RuntimePool(Generic[T]):
+class RuntimePool[T: Reusable]:
     """A pool of idle objects of one kind. Several threads may use it."""
 
     def __init__(self, make: Callable[[], T]) -> None:

@@ -5,8 +5,6 @@ then the number's 256 bits. So these strings are in the order of their numbers. 
 look like that (library.lua). Numbers are from -2^255 to 2^256 - 1: everything that int256 and uint256 hold.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from lupa.lua54 import lua_type

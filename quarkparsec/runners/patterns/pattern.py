@@ -1,7 +1,5 @@
 """A pattern: formulas (`runners.prediction`) for the keys that similar calls use, and for what they add to each."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from operator import add
 from typing import Final, NamedTuple
@@ -86,7 +84,7 @@ class Pattern:
                 for promised, callee in zip(promises, column, strict=True):
                     promised.update({callee: 0} if callee in lacking else ())
         for account, slot, amount, _ in uses:
-            keys = map(add, columns[account], columns[slot])
+            keys = map(add, columns[account], columns[slot], strict=False)
             if amount is None:
                 for promised, key in zip(promises, keys, strict=True):
                     promised.setdefault(key, 0)

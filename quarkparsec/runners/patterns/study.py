@@ -1,7 +1,5 @@
 """Derives a pattern from one call: a run records what it hashes, and runs on altered words find its conflict keys."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Final
 

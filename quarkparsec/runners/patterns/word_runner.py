@@ -1,7 +1,5 @@
 """Runs a call on a table of words (`state.word_table`), and says what it has read and added."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from typing import Final
@@ -66,7 +64,7 @@ class WordRunner:
                 for run in self._run_batch([(call, terms, code)]):
                     return run
             done = dispatch.load_evm()(journal, call, block, terms, trial)
-        except (Rejected, KeysNeeded, ExecutionFault):
+        except Rejected, KeysNeeded, ExecutionFault:
             return WordRun(None, {}, {}, is_barred=True)
         for key, old in journal.overwritten.items():
             if (new := words[key]) != old:

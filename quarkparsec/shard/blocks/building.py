@@ -4,8 +4,6 @@ The result depends only on state, draft, fees and opening. The proposer and ever
 same function and must get the same header.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from types import MappingProxyType
 from typing import NamedTuple

@@ -7,8 +7,6 @@ these rows any more (`store`, `state.stored.read_oldest`). Two headers stay: tha
 the first kept block, which has the root of the oldest state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import Final

@@ -1,7 +1,5 @@
 """Block 0 of a shard: the accounts of the genesis file, and no transactions."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.genesis import Entries, Genesis
 from quarkparsec.chain.header import ZERO_HASH, Header
 from quarkparsec.chain.log import EMPTY_BLOOM

@@ -4,8 +4,6 @@ Wallets ask for a receipt as soon as its block exists. From here, that needs no 
 gets the receipt's fields and its bloom filter without decoding RLP.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import accumulate, count, repeat
 from typing import Final

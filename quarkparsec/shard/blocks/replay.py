@@ -5,8 +5,6 @@ legs. If anything differs (a root, a bloom filter, one unit of gas), the disk is
 deterministic.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """Takes a shard's database back to an earlier block: on a development chain, or for `quarkparsec rewind`."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.block import ShardSummary
 from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.shard.blocks import rows

@@ -24,8 +24,6 @@ the sibling serves them. The one exception is the header of the last block, beca
 follows it.
 """
 
-from __future__ import annotations
-
 import re
 import struct
 from collections.abc import Iterable, Sequence

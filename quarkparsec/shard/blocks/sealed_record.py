@@ -7,8 +7,6 @@ record is kept. When it is overwritten, the writes of the block before it are du
 same log, and this write is synced.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from quarkparsec.chain.block import ShardBlock, ShardSummary

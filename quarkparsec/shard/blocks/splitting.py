@@ -8,8 +8,6 @@ Each half has a leader of its own. So the new half must forget its place in the 
 would confirm writes that it doesn't have.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import islice
 from typing import Final

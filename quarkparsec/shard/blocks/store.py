@@ -5,8 +5,6 @@ block raises PrunedHistory, and its transactions are unknown. Rows that don't de
 them ourselves.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Iterator
 from typing import Final

@@ -8,8 +8,6 @@ together, and repeats the run. Only a run without a guess counts, so a wrong gue
 result.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

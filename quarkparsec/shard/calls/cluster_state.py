@@ -12,8 +12,6 @@ call reads none of the partitions' accounts, which nearly every block changes. A
 overrides one of its partitions. So do the role lists, because permissions are read from their partitions.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final
 

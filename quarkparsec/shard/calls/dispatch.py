@@ -1,7 +1,5 @@
 """Dispatch by type for the queries that execute code."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from quarkparsec.operator_limits import Limits

@@ -1,7 +1,5 @@
 """The context in which read-only calls execute, and the handlers for calls, gas estimates and access lists."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Sequence
 from typing import Final
 

@@ -26,13 +26,11 @@ Use decays exponentially, with a half-life of a few seconds. If too many clients
 least use is evicted, which can only benefit it.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Hashable
 from dataclasses import dataclass
-from typing import Final, Generic, NamedTuple, TypeVar
+from typing import Final, NamedTuple
 
 from quarkparsec.limits import (
     CALL_USE_HALF_LIFE_MS,
@@ -41,8 +39,6 @@ from quarkparsec.limits import (
     LIGHT_USE_MS_MAX,
 )
 from quarkparsec.operator_limits import DEFAULT_LIMITS
-
-Call = TypeVar("Call", bound=Hashable)
 
 _START_MS: Final = 1
 """The charge to a policy for starting any call, so that the policies also alternate among long calls."""
@@ -113,7 +109,7 @@ class _Places:
             del self._taken[client]
 
 
-class FairQueue(Generic[Call]):
+class FairQueue[Call: Hashable]:
     """The scheduler of all waiting and running calls."""
 
     def __init__(self, places: int, long_places: int) -> None:

@@ -1,7 +1,5 @@
 """The sort order of debug_storageRangeAt. Shards and the gateway must cut pages in the same order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from heapq import nsmallest
 

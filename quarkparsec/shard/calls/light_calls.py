@@ -7,8 +7,6 @@ A call is *heavy* if an attempt takes too long, or does something that no clock 
 input, fills a large memory, or calls a slow precompiled contract. Only heavy calls need a sandbox.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Final, NamedTuple

@@ -15,8 +15,6 @@
 A sandbox runs one task at a time, and has at most one request outstanding.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 import msgspec

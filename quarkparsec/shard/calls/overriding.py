@@ -9,8 +9,6 @@ same override can move the precompile to another address. The rules and messages
 (internal/ethapi/override).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 

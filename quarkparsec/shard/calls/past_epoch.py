@@ -1,7 +1,5 @@
 """Opens a committed epoch, so that a sandbox can re-execute the blocks of its shards."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from typing import Final

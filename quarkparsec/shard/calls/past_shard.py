@@ -6,8 +6,6 @@ returns the whole entry, a reduced entry that names the owner's key, or nothing.
 may own the entry.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Final
 

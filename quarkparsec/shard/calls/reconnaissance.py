@@ -13,8 +13,6 @@ A client often repeats a heavy call for each block. So the rows that its last ca
 fetched in bulk at the start. Within one block, its calls of a contract share a reader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Final

@@ -7,8 +7,6 @@ For a tracer, the account is read from its shard, before and after the block. If
 send value, it was the same throughout. Otherwise that shard's block is re-executed up to the transaction.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterator
 from typing import Final, NamedTuple
 

@@ -7,8 +7,6 @@ The slave pauses between responses, so that one sandbox takes no more than a fix
 query counts towards that share, too (`forwarding_cost_ms`). So a call can't keep other slaves busy either.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Any, Final
@@ -33,7 +31,7 @@ from quarkparsec.shard.calls.messages import (
 )
 from quarkparsec.shard.calls.state_reader import KeptRows, StateReader
 from quarkparsec.shard.queries.accounts import LendMany
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.shard.queries.table import decode_query, encode_query, read_response
 from quarkparsec.state.tables import HEAD_KEY, PLACE_KEY
 from quarkparsec.types import shard_of
@@ -82,7 +80,7 @@ class RemoteReader:
             start = answer.rows[-1][0] + b"\x00"
             rows_max = min(4 * rows_max, SCANNED_ROWS_MAX)
 
-    def request(self, query: Query[Any, Result], /) -> Result:
+    def request[Result](self, query: Query[Any, Result], /) -> Result:
         """Send `query` to its shard through the slave, and return the result. Raises Elsewhere, Unavailable."""
         answer = self._ask(request_for(query, self._task.query.shard_count))
         return read_response(query, answer_of("the slave", answer, Response).value)

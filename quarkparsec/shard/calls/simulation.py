@@ -12,8 +12,6 @@ The rules, defaults and limits are geth's (internal/ethapi/simulate), because to
 The blocks have real headers, so their hashes form a chain. But they have no state root, because nobody seals them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 

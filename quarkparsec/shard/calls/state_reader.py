@@ -11,8 +11,6 @@ guess changes no result.
 Otherwise each missing row takes a query, and a long series of them gets pages of further words (`state.paging`).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
@@ -40,7 +38,7 @@ from quarkparsec.shard.queries.accounts import (
     LendMany,
     ReadAccounts,
 )
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.state.account import UNSEALED_ROOT, Account
 from quarkparsec.state.copies import account_of
 from quarkparsec.state.paging import Pager
@@ -80,7 +78,7 @@ _UNTRUE_ROOTS: Final = (EMPTY_TRIE_ROOT, UNSEALED_ROOT)
 class AskAny(Protocol):
     """Sends a query that names a shard or a shard key to that shard, and returns the result."""
 
-    def __call__(self, query: Query[Any, Result], /) -> Result: ...
+    def __call__[Result](self, query: Query[Any, Result], /) -> Result: ...
 
 
 class ShardRows(Protocol):

@@ -8,8 +8,6 @@ The transaction's own shard reports its position in the root block (`Cut`). If i
 transactions, their writes to borrowed accounts haven't been returned yet, so only its own shard knows them.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 

@@ -4,8 +4,6 @@ Tracers add them to its balance (`tracing.PastCoinbase`). A gateway computes the
 EVM.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from quarkparsec.chain.block_order import BlockOrder

@@ -13,8 +13,6 @@ contracts that were used through forwarding pointers (`referred_accounts`).
 A call is traced as if it were a transaction with the sender's next nonce.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from functools import cached_property, partial
 from itertools import accumulate

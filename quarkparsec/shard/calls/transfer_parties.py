@@ -11,8 +11,6 @@ shard after shard, so each transfer must see the money of all those before it.
 So a trace reads at most one more block for each shard that receives money, and executes nothing there.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from typing import Final
 

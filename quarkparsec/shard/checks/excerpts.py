@@ -17,8 +17,6 @@ without reading them (`root.importing.relay`). If an excerpt's receiver has no b
 check.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Final, NamedTuple

@@ -6,8 +6,6 @@ will execute next. A result depends only on the transaction's bytes. So a `Previ
 block costs only time. The same holds for the excerpts of a previewed block (`root.importing.importer`).
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from typing import Any, Final
 

@@ -9,8 +9,6 @@ is one exception: if the leg created a contract that lives in its own shard, the
 pointer to it. (`loans` checks what was lent and returned, which needs a replay.)
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from itertools import pairwise

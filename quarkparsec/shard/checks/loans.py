@@ -22,8 +22,6 @@ whether the account is deleted if it is touched. But only rows and partitions ge
 no contract can be created there. So it must be exact only if the leg deletes the account, which locks all of it.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Candidate selection: divides a range of blocks into indexed and unindexed parts, and reads their rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import groupby, islice, takewhile
 from operator import itemgetter

@@ -7,8 +7,6 @@ A block that an earlier release executed is *untraced*: its internal calls are u
 that all other searches are fast at once. After tracing it, the caller passes its callees to `add_callees`.
 """
 
-from __future__ import annotations
-
 import sys
 from array import array
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """A kernel that extracts the terms from transactions' rows (laid out as in `skimming`), and sorts their postings."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.transaction import ACCESS_LIST, NATIVE

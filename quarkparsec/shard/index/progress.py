@@ -1,7 +1,5 @@
 """Reports how much of a database's history is indexed."""
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Paged searches of one shard's history: for logs, and for the transactions that involve some accounts."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from heapq import merge

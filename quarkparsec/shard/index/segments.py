@@ -18,8 +18,6 @@ may collide, also on purpose. That only adds candidates, and costs a search no m
 would.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import groupby

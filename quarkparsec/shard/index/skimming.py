@@ -6,8 +6,6 @@
 The node wrote these rows itself, so nothing is validated. A row that is cut short raises IndexError.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final

@@ -1,16 +1,11 @@
 """Cooperative multitasking: long work is a generator that yields where it can be interrupted."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
-from typing import TypeVar
 
-Result = TypeVar("Result")
-
-Steps = Generator[None, None, Result]
+type Steps[Result] = Generator[None, None, Result]
 
 
-def finish(steps: Steps[Result]) -> Result:
+def finish[Result](steps: Steps[Result]) -> Result:
     """Run `steps` to completion without interruption, and return their result."""
     try:
         while True:

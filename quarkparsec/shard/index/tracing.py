@@ -1,7 +1,5 @@
 """Backfill of internal calls: selects untraced blocks, builds the trace query for each, and decodes the response."""
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import Final
 

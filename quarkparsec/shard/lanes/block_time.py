@@ -12,8 +12,6 @@ No time is shorter than the chain's `min_epoch_ms`. Otherwise a shard would idle
 blocks would lower the rate.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Final

@@ -16,8 +16,6 @@ Otherwise, any key will do.
 Everything is read through the journal, so lenders check it.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain import contract_keys

@@ -10,8 +10,6 @@
 A transaction that needs an absent shard waits in the pool.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

@@ -18,8 +18,6 @@ same account. The shards report the sums of their tips. The master adds them up,
 the coinbase's shard: its home, or the one that its home names if it is a contract.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from quarkparsec.chain.legs import Credit, ExecutionLeg, Intervention, WriteSet

@@ -11,8 +11,6 @@ contract never waits for another shard. A step changes nothing but ordinary acco
 rewinds and state sync need not know of it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from functools import cached_property
 from typing import Final

@@ -3,8 +3,6 @@
 The proposer gets these from the master's `Open`, and a replay from the block.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

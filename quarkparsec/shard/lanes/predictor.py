@@ -8,8 +8,6 @@ A call gets the pattern of the most similar studied call, which has
 3. the same *layout*: the selector, and the length of the data. So one Safe's pattern serves all others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

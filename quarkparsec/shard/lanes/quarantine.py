@@ -18,8 +18,6 @@ shard after the other, by the number of the round. And they refuse one only in a
 part.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Mapping, Set
 from enum import Enum, auto

@@ -21,8 +21,6 @@ and the words for the partitions of a contract that is being spread (`live_sprea
 that must take part in the epoch although it gets nothing is sent an empty list.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 

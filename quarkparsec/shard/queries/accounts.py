@@ -1,7 +1,5 @@
 """Queries about accounts: balance and nonce, code, storage, proofs."""
 
-from __future__ import annotations
-
 from bisect import bisect_right
 from collections.abc import Sequence
 from typing import Final
@@ -13,13 +11,7 @@ from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT
 from quarkparsec.errors import PrunedHistory, Rejected
 from quarkparsec.limits import LENT_AT_ONCE_MAX, LENT_CODE_BYTES_MAX
 from quarkparsec.runners.block_context import STUB
-from quarkparsec.shard.queries.query import (
-    AccountQuery,
-    KeyQuery,
-    Result,
-    Sent,
-    ShardQuery,
-)
+from quarkparsec.shard.queries.query import AccountQuery, KeyQuery, ShardQuery
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.state.account import Account, Spread
 from quarkparsec.state.paging import lend_page
@@ -67,7 +59,7 @@ def info_of(account: Account | None) -> AccountInfo:
     return AccountInfo(0, 0) if account is None else AccountInfo(account.balance, account.nonce)
 
 
-class StateQuery(KeyQuery[Sent, Result], frozen=True):
+class StateQuery[Sent, Result](KeyQuery[Sent, Result], frozen=True):
     """A query about the state after an epoch."""
 
     epoch: Epoch
@@ -97,7 +89,7 @@ class ReadAccount(StateQuery[bytes | None, Account | None], frozen=True):
         return None if sent is None else Account.decode(sent)
 
 
-class EntriesQuery(ShardQuery[Sent, Result], frozen=True):
+class EntriesQuery[Sent, Result](ShardQuery[Sent, Result], frozen=True):
     """A query about some entries of one shard after an epoch."""
 
     epoch: Epoch

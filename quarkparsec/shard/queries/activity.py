@@ -4,8 +4,6 @@ They are sent continuously, also under full load. So each takes a few millisecon
 and the state are.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Queries about a shard's blocks, their receipts, and the size of its database."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 
@@ -12,7 +10,7 @@ from quarkparsec.errors import Unavailable
 from quarkparsec.shard.blocks.recent import unpack
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.index.progress import IndexProgress
-from quarkparsec.shard.queries.query import Result, Sent, ShardQuery
+from quarkparsec.shard.queries.query import ShardQuery
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.shard.transaction_status import to_found
 from quarkparsec.types import Epoch, Fingerprint, ShardId
@@ -54,7 +52,7 @@ def entry_of(found: FoundTransaction) -> BodyEntry:
     )
 
 
-class BlockQuery(ShardQuery[Sent, Result], frozen=True):
+class BlockQuery[Sent, Result](ShardQuery[Sent, Result], frozen=True):
     """A query about the block that a shard made in an epoch."""
 
     epoch: Epoch

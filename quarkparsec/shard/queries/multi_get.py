@@ -15,8 +15,6 @@ No key waits for anything but the epoch, or it would hold up the others. Its val
 then sends the query that waits.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Queries on behalf of other clusters: the bodies of blocks for followers, and the state for snap sync."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Queries about a shard's txpool."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -10,10 +10,8 @@ slave knows a lower count, it waits until it learns of the split. If it knows a 
 the gateway retries.
 """
 
-from __future__ import annotations
-
 from abc import abstractmethod
-from typing import Generic, Self, TypeVar
+from typing import Self
 
 from msgspec import Struct
 from msgspec.structs import replace
@@ -21,14 +19,9 @@ from msgspec.structs import replace
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.types import Address, Epoch, Recipient, ShardId, ShardKey
 
-Sent = TypeVar("Sent")
-"""The type that the shard sends back."""
-Result = TypeVar("Result", covariant=True)
-"""The type that the caller gets."""
 
-
-class Query(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=True):
-    """A query to one shard."""
+class Query[Sent, Result](Struct, frozen=True, tag=True, array_like=True):
+    """A query to one shard. The shard sends back a `Sent`, and the caller gets a `Result`."""
 
     @property
     @abstractmethod
@@ -67,7 +60,7 @@ class Query(Struct, Generic[Sent, Result], frozen=True, tag=True, array_like=Tru
         """Convert the shard's response `sent` into the caller's result."""
 
 
-class ShardQuery(Query[Sent, Result], frozen=True):
+class ShardQuery[Sent, Result](Query[Sent, Result], frozen=True):
     """A query about a shard's blocks or its database."""
 
     shard_id: ShardId
@@ -77,7 +70,7 @@ class ShardQuery(Query[Sent, Result], frozen=True):
         return ShardKey(self.shard_id)  # a shard always holds the key that equals its id
 
 
-class AccountQuery(Query[Sent, Result], frozen=True):
+class AccountQuery[Sent, Result](Query[Sent, Result], frozen=True):
     """A query about an account."""
 
     recipient: Recipient
@@ -87,7 +80,7 @@ class AccountQuery(Query[Sent, Result], frozen=True):
         return self.recipient
 
 
-class KeyQuery(AccountQuery[Sent, Result], frozen=True, kw_only=True):
+class KeyQuery[Sent, Result](AccountQuery[Sent, Result], frozen=True, kw_only=True):
     """A query about an account, optionally as it appears under the shard key `key` (`state/visibility.py`).
 
     A contract is the same whatever the key. A user has an account at home, and others for each key that is named.

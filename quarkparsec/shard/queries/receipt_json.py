@@ -1,7 +1,5 @@
 """Receipts and logs in JSON: ReceiptInfo and Log of execution-apis. Gateways and shards render them alike."""
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.chain.block import BodyEntry

@@ -1,7 +1,5 @@
 """The data from which a shard answers queries: its state, its blocks and its txpool."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from functools import cached_property
 from typing import Final

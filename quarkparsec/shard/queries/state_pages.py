@@ -1,7 +1,5 @@
 """Paging of a shard's state after a block, for snap sync: reads and merges pages, and validates their rows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from heapq import merge
 from itertools import groupby

@@ -1,9 +1,8 @@
 """The registry of all queries, and the encoding of queries and responses."""
 
-from __future__ import annotations
-
-from functools import cache
-from typing import Any, Final, Union, get_type_hints
+from functools import cache, reduce
+from operator import or_
+from typing import Any, Final, get_type_hints
 
 import msgspec
 
@@ -38,7 +37,7 @@ from quarkparsec.shard.queries.blocks import (
 )
 from quarkparsec.shard.queries.network import ReadBodies, ReadStatePage
 from quarkparsec.shard.queries.pool import ReadPoolSize, ReadWaiting
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.shard.queries.receipt_json import RenderReceipts
 from quarkparsec.shard.queries.shard import Shard
 
@@ -76,7 +75,9 @@ QUERIES: Final = (
 )
 
 _encoder: Final = msgspec.msgpack.Encoder()
-_decoder: Final[msgspec.msgpack.Decoder[Query[Any, Any]]] = msgspec.msgpack.Decoder(Union[QUERIES])
+_decoder: Final[msgspec.msgpack.Decoder[Query[Any, Any]]] = msgspec.msgpack.Decoder(
+    reduce(or_, QUERIES)
+)
 
 
 def encode_query(query: Query[Any, Any]) -> bytes:
@@ -97,7 +98,7 @@ def encode_response(query: Query[Any, Any], shard: Shard) -> bytes:
     return _encoder.encode(query.handle(shard))
 
 
-def read_response(query: Query[Any, Result], encoded: bytes) -> Result:
+def read_response[Result](query: Query[Any, Result], encoded: bytes) -> Result:
     """Decode the response to `query` into the caller's result. Raises InvalidInput."""
     try:
         return query.read(_answer_decoder(type(query)).decode(encoded))

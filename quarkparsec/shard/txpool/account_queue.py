@@ -12,8 +12,6 @@ A transaction's position in `pending` is its nonce − the account's nonce, and 
 as keys, because senders choose them and could make lookups slow.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from operator import attrgetter
 from typing import Final

@@ -7,8 +7,6 @@ Arrivals have increasing numbers, which begin with the time in microseconds. So 
 the slave, and whoever asked before it continues from there.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from itertools import takewhile

@@ -13,8 +13,6 @@ The calls of a *debtor* come last in the sums and in the fair queue. While other
 the master pauses them after each epoch in which they have cost time (`root.schedule`).
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from math import ceil
 from statistics import median_low

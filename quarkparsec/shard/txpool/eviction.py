@@ -13,8 +13,6 @@ that a high cap can push out a high tip. Here it can't.
 A sender below its guarantee loses a queued transaction of its own only if no other account's gives way.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from heapq import heapify, heappop, heappush
 from typing import Final

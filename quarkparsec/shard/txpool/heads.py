@@ -5,8 +5,6 @@ concerns only the heads whose fee caps lie between the old one and the new. Thos
 second index, which is only kept from when the base fee passes a fee cap until no head is left.
 """
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import OrderedDict
 from collections.abc import Set

@@ -10,8 +10,6 @@ A damaged frame costs only its own transactions. Nothing that is read is trusted
 signatures, and a pool checks the rest (`stranded`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from struct import Struct as Layout
 from typing import Final, NamedTuple
@@ -147,7 +145,7 @@ class Journal:
         for saved in found.values():
             try:
                 stranded.append(self._stranded(saved, clock_ahead_ms, is_signed=is_signed))
-            except (InvalidInput, Rejected):
+            except InvalidInput, Rejected:
                 is_damaged = True
         return JournalContents(stranded, is_damaged)
 

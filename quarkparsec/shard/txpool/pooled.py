@@ -11,8 +11,6 @@ in every transaction, so the journal doesn't record access to them. One key repr
 in the label of every transaction that may run code, unless that label is the whole shard.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.block import BodyEntry

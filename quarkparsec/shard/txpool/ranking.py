@@ -15,8 +15,6 @@ than batches.
 Ranked transactions get every second place in lane 2 (`lanes.tickets.submitter`), so they can't shut out the others.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Sequence, Set
 from itertools import chain, count

@@ -5,8 +5,6 @@ of the state than nonce, balance and role are checked by the runner; if a transa
 the pool.
 """
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 from quarkparsec.chain.chain_ids import split_chain_id

@@ -8,8 +8,6 @@ The pool is sampled, about once a second. That costs admissions and commits noth
 has stalled is noticed, too.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Final
 

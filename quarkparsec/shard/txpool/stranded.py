@@ -4,8 +4,6 @@ Each is checked like a new one when it enters a pool again. But it counts as old
 there, so it can't undo a replacement.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterable
 from typing import NamedTuple

@@ -9,8 +9,6 @@ A contract whose calls have once filled half a block gets lines of its own. So l
 once to reach the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from heapq import heapify, heappop, heappush, heapreplace
 from typing import Any, Final

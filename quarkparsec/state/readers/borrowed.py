@@ -10,8 +10,6 @@ covers this shard's own entry of the same recipient, and is one of these:
 The code of a contract needs no loan if there is a *forwarding pointer* to it, here (`visibility`) or in a copy.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Final, Protocol
 

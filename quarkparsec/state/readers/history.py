@@ -3,8 +3,6 @@
 The journal treats that like any contract. Its balance is in the ordinary account of its address.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.crypto.keccak import EMPTY_TRIE_ROOT

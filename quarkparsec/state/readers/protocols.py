@@ -4,8 +4,6 @@ A reader makes the working copy of an account when that is first wanted, and giv
 it can't find, it notes in `missing`. That raises KeysNeeded, unless the run may continue with a placeholder.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Protocol
 

@@ -4,8 +4,6 @@ Transactions see only the *residents*: contracts with a key of this shard, and u
 entries are forwarding pointers, or what is left of users (`visibility`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Final, Protocol
 

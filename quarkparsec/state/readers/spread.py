@@ -2,8 +2,6 @@
 pointer to the contract.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.state.account import Spread

@@ -1,7 +1,5 @@
 """The accounts and contracts of an aged chain. They are the same on every such chain."""
 
-from __future__ import annotations
-
 from itertools import islice
 from typing import Final
 

@@ -10,8 +10,6 @@ state stays small. All transactions are calls of lane 2. The chain has no heartb
 measured.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """`scripts/bench aged` compares a long chain with one of a tenth of its blocks, and lists what grows."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Final

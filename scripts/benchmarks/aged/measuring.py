@@ -1,7 +1,5 @@
 """Times the index, the start, the read methods and the page on one aged chain."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Iterator, Mapping, Sequence

@@ -4,8 +4,6 @@ Each is sent once for each *sample*, a rare call with its block. Its parameters 
 they can, so that no cache has the answer. A method that takes a block is asked about the sample's old one.
 """
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from benchmarks.aged import accounts

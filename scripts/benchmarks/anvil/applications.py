@@ -1,7 +1,5 @@
 """Deploys the ordinary dapps, and contracts with heavy calls, on a node that is already running."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from typing import Final

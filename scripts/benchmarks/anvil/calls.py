@@ -1,7 +1,5 @@
 """A lone client's reads of dapps: on an idle chain, just after a block, and during a flood of heavy calls."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import time

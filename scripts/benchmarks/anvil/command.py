@@ -1,7 +1,5 @@
 """The command line of the comparison with anvil, and its tables."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack
 from functools import partial

@@ -1,7 +1,5 @@
 """Users of viem and ethers, who send a dapp's transactions and wait for the receipts."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path
@@ -21,7 +19,7 @@ from cluster.commands.loadtest.report import measure_latency
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 
-LIBRARIES: Final = {"viem": "2.57.0", "ethers": "6.17.0"}
+LIBRARIES: Final = {"viem": "2.58.15", "ethers": "6.18.0"}
 PROGRAM: Final = Path(__file__).with_suffix(".mjs")
 TIMEOUT_S: Final = 300
 

@@ -1,7 +1,5 @@
 """The loads of the comparison. Each raises Rejected unless all of it succeeds."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 import time

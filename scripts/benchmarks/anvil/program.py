@@ -1,7 +1,5 @@
 """Installs and runs anvil. Its npm package has the program itself, so Node.js is only needed to install it."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Iterator, Mapping

@@ -1,7 +1,5 @@
 """What the steps of a test suite cost a development chain: one client, one request at a time, with automine."""
 
-from __future__ import annotations
-
 import platform
 import sys
 import time

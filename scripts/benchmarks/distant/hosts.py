@@ -1,7 +1,5 @@
 """A cluster on three hosts, started by the steps of docs/how-to/three-hosts.md."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

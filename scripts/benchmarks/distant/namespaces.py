@@ -5,8 +5,6 @@ changes outside, and several networks can use the same addresses at once. A cut 
 broken cable or a wrong firewall does. So no process learns of it, except by waiting.
 """
 
-from __future__ import annotations
-
 import contextlib
 import ctypes
 import itertools

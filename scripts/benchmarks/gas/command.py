@@ -1,7 +1,5 @@
 """The benchmark of gas: it runs each loop until its gas is gone, and lists the slowest."""
 
-from __future__ import annotations
-
 import gc
 import time
 from contextlib import closing

@@ -3,8 +3,6 @@
 A body is repeated until the code is long enough that the jump back doesn't count. It must leave the stack as it was.
 """
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Iterator
 from functools import partial

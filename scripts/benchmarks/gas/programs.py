@@ -4,8 +4,6 @@ A body stands in the program so often that little else counts, and runs in a loo
 expensive. Then the program is called again, until the gas is gone.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Final
 

@@ -4,8 +4,6 @@ Users are divided among the processes. Their time isn't slowed, and they aren't 
 slowed time they sign as they go, and in true time they sign in advance.
 """
 
-from __future__ import annotations
-
 import asyncio
 import ctypes
 import resource
@@ -121,7 +119,7 @@ def _work(job: Job, pipe: Connection, committed: Any) -> None:
         unsent, users = _transactions(job)
         pipe.send(None)
         uvloop.run(_send(job, pipe.recv(), unsent, users, lambda: int(committed.value)))
-    except (EOFError, KeyboardInterrupt):  # the benchmark is ending
+    except EOFError, KeyboardInterrupt:  # the benchmark is ending
         pass
     except QuarkparsecError as error:
         pipe.send(str(error))

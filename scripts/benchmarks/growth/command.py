@@ -1,7 +1,5 @@
 """The options of `scripts/bench growth`, and the runs that follow from them."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Sequence
 from itertools import product

@@ -1,7 +1,5 @@
 """The figures that follow from a run's samples. All times are slowed ones."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from itertools import pairwise
 from typing import Final, NamedTuple

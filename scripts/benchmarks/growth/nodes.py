@@ -1,7 +1,5 @@
 """Starts the cluster of a run as a user would, with its followers. Or else anvil."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from pathlib import Path

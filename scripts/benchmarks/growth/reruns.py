@@ -1,7 +1,5 @@
 """Why a run's transactions ran again or took tickets, from the node's metrics."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from typing import Final

@@ -1,7 +1,5 @@
 """Carries out one run: starts its nodes and its clients, slows time if it must, and counts."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Mapping, Sequence
 from multiprocessing import resource_tracker

@@ -1,7 +1,5 @@
 """One run of the benchmark: its load, its processes, and how many clients keep them busy."""
 
-from __future__ import annotations
-
 import math
 from enum import StrEnum
 from typing import Final, NamedTuple

@@ -1,7 +1,5 @@
 """What `scripts/bench growth` prints."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, NamedTuple
 

@@ -1,7 +1,5 @@
 """Takes a sample at every block, until the rate has settled and has been counted. Then it checks receipts."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Encodes calls of contracts."""
 
-from __future__ import annotations
-
 from quarkparsec.crypto.keccak import keccak
 
 

@@ -1,7 +1,5 @@
 """The accounts of a genesis file: users, tokens and Uniswap v2, with the storage that calls would have left."""
 
-from __future__ import annotations
-
 import random
 from functools import cached_property
 from typing import Any, Final

@@ -6,8 +6,6 @@ In a spread variant, an access list spreads the tokens, and any other contract t
 Pairs, routers and Safes stay whole.
 """
 
-from __future__ import annotations
-
 import random
 from abc import ABC, abstractmethod
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A dapp's load on a chain of `new-genesis`, whose genesis file gives the accounts nothing but ether."""
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 from collections.abc import Sequence

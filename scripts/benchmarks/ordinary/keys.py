@@ -1,11 +1,9 @@
 """The real keys of numbered users. Large numbers of them are handled on all cores."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from concurrent.futures import ProcessPoolExecutor
 from multiprocessing import get_context
-from typing import Final, TypeVar
+from typing import Final
 
 from benchmarks.ordinary.loads import Order
 from cluster.commands.loadtest.signing import SIGNED_BY_ONE_PROCESS_MAX, Signed, Wallet
@@ -14,9 +12,6 @@ from quarkparsec.crypto.secp256k1 import public_key_of
 from quarkparsec.types import Recipient
 
 CHUNK: Final = 2_000
-
-_Given = TypeVar("_Given")
-_Made = TypeVar("_Made")
 
 
 def addresses(count: int) -> list[Recipient]:
@@ -44,7 +39,7 @@ def _sign(order: Order) -> Signed:
     return wallet_of(order.user).sign(order.unsigned)
 
 
-def _map(work: Callable[[_Given], _Made], items: Sequence[_Given]) -> list[_Made]:
+def _map[Given, Made](work: Callable[[Given], Made], items: Sequence[Given]) -> list[Made]:
     if len(items) <= SIGNED_BY_ONE_PROCESS_MAX:
         return list(map(work, items))
     with ProcessPoolExecutor(mp_context=get_context("spawn")) as executor:

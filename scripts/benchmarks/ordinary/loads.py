@@ -9,8 +9,6 @@ Rates depend on the shards in which tokens and pairs happen to live. So figures 
 addresses are drawn in the same order.
 """
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Mapping, Sequence

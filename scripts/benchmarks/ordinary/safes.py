@@ -1,7 +1,5 @@
 """The code and the calls of Safes. Safe's bytecode has its own licence, so it is fetched from npm."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Final
 

@@ -3,8 +3,6 @@
 The code has its own licences, so it is fetched from npm when it is first needed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A headless Chromium with one tab, driven through its DevTools protocol."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

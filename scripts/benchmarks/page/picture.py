@@ -1,7 +1,5 @@
 """`scripts/bench picture` takes the README's picture of the live page."""
 
-from __future__ import annotations
-
 import asyncio
 from base64 import b64decode
 from pathlib import Path

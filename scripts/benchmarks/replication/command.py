@@ -1,7 +1,5 @@
 """What replicas cost, and how fast a cluster recovers from a loss."""
 
-from __future__ import annotations
-
 import shutil
 import signal
 import subprocess

@@ -4,8 +4,6 @@ A round kills some processes and at once sends a transaction to a shard that the
 The launcher is paused meanwhile, so that it doesn't start them again: they are lost, as if their machine were.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

@@ -1,7 +1,5 @@
 """The page's chart: multiples of one shard against slaves. Its file depends only on what is drawn."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Final

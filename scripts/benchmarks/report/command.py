@@ -1,7 +1,5 @@
 """Runs benchmarks in turn, each in a process of its own, and writes their tables into the manual."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -1,7 +1,5 @@
 """Which benchmark writes which parts of docs/performance.md, and with which options."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple
 

@@ -3,8 +3,6 @@
 Everything is read from the page, so it can't disagree with the page.
 """
 
-from __future__ import annotations
-
 import re
 from collections import defaultdict
 from itertools import takewhile
@@ -156,7 +154,6 @@ def break_even_module(page: str) -> str:
     """Return the text of BREAK_EVEN."""
     return f'''"""From how many cores shards pay. `scripts/bench report` writes this file from its measurements."""
 
-from __future__ import annotations
 
 from typing import Final
 

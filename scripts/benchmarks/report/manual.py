@@ -4,8 +4,6 @@ Such a part stands between `<!-- figures: NAME -->` and `<!-- /figures -->`; the
 follows its title, which is in italics.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Set
 from pathlib import Path

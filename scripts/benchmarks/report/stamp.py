@@ -8,8 +8,6 @@ machine ends with a visible note.
 The checksum is no protection against fraud. It makes a test notice a figure that was typed in or corrected.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import zlib

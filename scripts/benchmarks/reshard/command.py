@@ -1,7 +1,5 @@
 """The command line of the benchmark of splits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable
 from typing import Any, Final

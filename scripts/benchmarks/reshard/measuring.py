@@ -3,8 +3,6 @@
 The load comes from another process, so that this one only has to watch the clock.
 """
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import sys

@@ -1,7 +1,5 @@
 """Records when each root block arrives. Its process does nothing else, so that the times are exact."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

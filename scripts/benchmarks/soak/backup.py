@@ -1,7 +1,5 @@
 """Monitors the continuous backup of a soak run through `qp_getCluster`."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A mixed load with reads at a fixed rate, for a long time and with a split in the middle."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 

@@ -3,8 +3,6 @@
 All hosts prune, and each has a disk of its own. The producer keeps a continuous backup in a shared folder.
 """
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 import subprocess

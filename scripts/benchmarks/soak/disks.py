@@ -1,7 +1,5 @@
 """Disks that can fail: each is an ext4 file system in an image file, which the run makes and deletes itself."""
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """The seeded plan of the faults of a soak run: which host fails next, how, and for how long."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from enum import StrEnum

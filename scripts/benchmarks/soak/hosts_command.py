@@ -1,7 +1,5 @@
 """A mixed load with reads on three hosts with members, for hours, with a continuous backup and faults."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 import time

@@ -1,7 +1,5 @@
 """Records a chain's answers to its clients, and checks that later answers agree with them."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence

@@ -1,7 +1,5 @@
 """A load balancer for the clients: it checks the gateways' health, and retries on another gateway."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import time

@@ -1,7 +1,5 @@
 """What the processes of a cluster use over time, and whether that is flat."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """The clients of a soak run: a mixed load at a fixed rate, and the reads of wallets and of an indexer."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Awaitable, Callable, Sequence

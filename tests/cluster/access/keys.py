@@ -1,7 +1,5 @@
 """Tokens as another program makes them, without PyJWT, and certificates for tests."""
 
-from __future__ import annotations
-
 import base64
 import json
 import time

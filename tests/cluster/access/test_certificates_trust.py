@@ -1,6 +1,5 @@
 """All TLS clients trust the same certificates, whatever Python's defaults are."""
 
-import ssl
 from datetime import UTC, datetime, timedelta
 from functools import partial
 
@@ -29,18 +28,8 @@ pytestmark = pytest.mark.slow
 HOST = "127.0.0.1"
 
 
-@pytest.fixture(autouse=True, params=["3.11", "3.13"])
-def defaults_of_python(request, monkeypatch):
-    create = ssl.create_default_context
-
-    def with_defaults(**options):
-        context = create(**options)
-        context.verify_flags = ssl.VERIFY_X509_TRUSTED_FIRST
-        if request.param == "3.13":
-            context.verify_flags |= ssl.VERIFY_X509_STRICT | ssl.VERIFY_X509_PARTIAL_CHAIN
-        return context
-
-    monkeypatch.setattr(ssl, "create_default_context", with_defaults)
+@pytest.fixture(autouse=True)
+def new_system_context():
     certificates._system_context.cache_clear()
     yield
     certificates._system_context.cache_clear()

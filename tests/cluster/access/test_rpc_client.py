@@ -1,7 +1,5 @@
 """The client returns a batch's answers in order, and tells refusals from temporary errors."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from typing import Any
 

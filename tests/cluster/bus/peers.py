@@ -1,7 +1,5 @@
 """Peers on the bus for tests: their credentials, a handler that records, and a port that it serves."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager

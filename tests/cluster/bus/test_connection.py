@@ -1,7 +1,5 @@
 """Two real endpoints over loopback: requests get answers, and errors are raised at the requester."""
 
-from __future__ import annotations
-
 import asyncio
 import weakref
 from collections.abc import AsyncIterator

@@ -1,7 +1,5 @@
 """Strangers can't fill the log."""
 
-from __future__ import annotations
-
 import logging
 import time
 

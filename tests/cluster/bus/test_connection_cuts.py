@@ -1,7 +1,5 @@
 """Both ends notice that the network between them is cut, though nothing tells them, and connect again afterwards."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

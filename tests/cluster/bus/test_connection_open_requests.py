@@ -1,7 +1,5 @@
 """Requests share a timer, but each has its own deadline."""
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.bus.connection import OpenRequests

@@ -1,7 +1,5 @@
 """Neighbouring steps of a replacement of the secret work together, and a removed secret opens nothing."""
 
-from __future__ import annotations
-
 import contextlib
 
 import pytest

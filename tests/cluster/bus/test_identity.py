@@ -1,7 +1,5 @@
 """The identity of a cluster, as its processes load it at their start."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

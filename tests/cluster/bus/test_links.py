@@ -1,7 +1,5 @@
 """A link connects to one slave only, and the slave can only answer over it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 

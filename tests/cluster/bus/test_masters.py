@@ -1,7 +1,5 @@
 """A process follows the master with the highest term, and ignores all others."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

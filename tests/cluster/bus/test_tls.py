@@ -1,7 +1,5 @@
 """Between hosts, nobody can read along, join in, or talk a process out of TLS."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import hashlib

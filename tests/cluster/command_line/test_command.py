@@ -1,7 +1,5 @@
 """Expected errors end a command with one line and status 1 or 2; bugs keep their traceback."""
 
-from __future__ import annotations
-
 import errno
 from pathlib import Path
 

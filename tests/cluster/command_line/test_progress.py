@@ -1,7 +1,5 @@
 """Long work shows a bar on a terminal, and nothing elsewhere."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

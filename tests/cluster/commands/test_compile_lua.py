@@ -1,7 +1,5 @@
 """The command that compiles contracts in Lua prints what tools expect, or says where the mistake is."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

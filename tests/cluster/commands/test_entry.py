@@ -3,8 +3,6 @@
 The new environment borrows the dependencies of this one, so nothing is downloaded.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

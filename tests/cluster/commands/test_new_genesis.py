@@ -1,7 +1,5 @@
 """The command that creates a genesis file writes it completely, or explains why it can't."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A cluster file must be consistent, or it is refused."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """The accounts in a genesis file are only read once, unless the file changes."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The copy of a database is complete and independent, and never exists in part."""
 
-from __future__ import annotations
-
 import errno
 import os
 import random

@@ -1,7 +1,5 @@
 """A copy has the state that a crash at some moment would have left. The original doesn't change."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

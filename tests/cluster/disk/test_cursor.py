@@ -1,7 +1,5 @@
 """Lookups with an iterator give the answers of LevelDB's own, and cause fewer compactions."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A process can only have a data directory to itself while no other uses it. The error names the other process."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

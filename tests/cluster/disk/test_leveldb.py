@@ -1,7 +1,5 @@
 """LevelDB as a store. It never hides corruption."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compactions have a lower priority than work on blocks."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

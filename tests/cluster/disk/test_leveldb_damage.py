@@ -1,7 +1,5 @@
 """Damage never looks like the end of a table, a log or a manifest. An interrupted creation isn't damage."""
 
-from __future__ import annotations
-
 from contextlib import closing, suppress
 from pathlib import Path
 from typing import Final

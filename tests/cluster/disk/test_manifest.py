@@ -1,7 +1,5 @@
 """A manifest lists the files of a database, even if its last records are incomplete."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Scans through the cache give the rows of the database, and a repeated one doesn't reach it."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The name of a folder shows its state. Unfinished ones are deleted at the next start."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from cluster.disk.shard_folders import ShardFolders

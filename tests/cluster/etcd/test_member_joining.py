@@ -1,7 +1,5 @@
 """A member of a real etcd cluster loses its data, and comes back with what the others have."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 from contextlib import closing

@@ -1,7 +1,5 @@
 """A master that only names its latest block and its lease, for tests of a gateway's root tracker."""
 
-from __future__ import annotations
-
 import asyncio
 
 from cluster.bus.connection import Connection

@@ -1,7 +1,5 @@
 """Runs scenes with a gateway's node in a new cluster, and sends payments through it."""
 
-from __future__ import annotations
-
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Transactions are sent in batches, and each gets its own result."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Requests that wait for a block, with real shards."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

@@ -1,12 +1,10 @@
 """A call runs on the shard of its target, and finds what it needs in all others."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import pytest
 
@@ -49,7 +47,6 @@ from tests.system.attacks.forging import GWEI, typed
 
 pytestmark = pytest.mark.slow
 
-Response = TypeVar("Response")
 
 GENESIS, ETHER = Epoch(0), 10**18
 ALICE_AT, CAROL_AT = recipient_of(ALICE), recipient_of(CAROL)
@@ -68,7 +65,7 @@ def request(sender: Recipient, to: Recipient | None = PLACED, **fields: Any) -> 
     return plain._replace(**fields)
 
 
-def play(
+def play[Response](
     folder: Path,
     alloc: Mapping[Recipient, dict[str, str]],
     scene: Callable[[CallDispatcher], Awaitable[Response]],

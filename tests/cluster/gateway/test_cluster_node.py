@@ -1,7 +1,5 @@
 """A gateway's answers about accounts under chosen shard keys, from real shards."""
 
-from __future__ import annotations
-
 import asyncio
 from functools import partial
 from pathlib import Path

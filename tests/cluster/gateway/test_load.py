@@ -1,7 +1,5 @@
 """A shard's load covers the same time at 50 blocks a second and at one a minute."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

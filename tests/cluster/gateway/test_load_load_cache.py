@@ -1,7 +1,5 @@
 """Clients share one query for the load, and get an answer whatever the master does."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Calls and reads of a gateway on real shards: the same answers as from sandboxes, in few messages, within limits."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Coroutine, Sequence
 from itertools import cycle

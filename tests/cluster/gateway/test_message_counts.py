@@ -1,7 +1,5 @@
 """What a gateway sends for payments and receipts doesn't grow with the number of slaves, and spares the master."""
 
-from __future__ import annotations
-
 import asyncio
 from collections import Counter
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Where a development chain may listen."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.gateway.process import check_private

@@ -1,7 +1,5 @@
 """A gateway calls a block the latest only if no other master can lead, and no other gateway shows a later one."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager
 

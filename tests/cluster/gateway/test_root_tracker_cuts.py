@@ -1,7 +1,5 @@
 """A single master that is down makes no blocks. One on another machine that is silent may go on."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager, nullcontext
 

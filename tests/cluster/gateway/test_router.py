@@ -1,7 +1,5 @@
 """A router finds the shard of an account or a transaction. Without a connection, it raises Unavailable."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import NamedTuple

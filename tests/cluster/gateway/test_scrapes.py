@@ -1,7 +1,5 @@
 """Scrapes share their work, and cost nothing until the first one."""
 
-from __future__ import annotations
-
 import asyncio
 import subprocess
 import sys

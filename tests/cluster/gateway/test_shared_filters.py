@@ -1,7 +1,5 @@
 """Filters at two slaves: one of them may be away or may have forgotten them."""
 
-from __future__ import annotations
-
 from typing import cast
 
 import pytest

@@ -1,7 +1,5 @@
 """Requests wait for a master and for slaves that start later than the gateway."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from pathlib import Path

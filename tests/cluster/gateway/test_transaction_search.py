@@ -3,13 +3,10 @@
 The slaves here are scripted, because the result depends on which of them have committed an epoch.
 """
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import AsyncExitStack, asynccontextmanager
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
@@ -39,7 +36,6 @@ from tests.cluster.steady_loop import run_steadily
 
 pytestmark = pytest.mark.slow
 
-Found = TypeVar("Found")
 
 CALL = decode_transaction(transfer(ALICE, CAROL))
 WAITING = FoundTransaction(2, 0, 0, 0, b"entry", b"")
@@ -130,7 +126,7 @@ def find_status(
     return run_steadily(_search(look, folder, *slaves, remembered=remembered))
 
 
-async def _search(
+async def _search[Found](
     look: Callable[[TransactionSearch, Hash32], Awaitable[Found]],
     folder: Path,
     *slaves: Recorder | None,

@@ -1,7 +1,5 @@
 """Large work runs in a thread, one piece after another, and only a few pieces may wait."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 

@@ -1,7 +1,5 @@
 """The files of a new cluster whose hosts are loopback addresses."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 

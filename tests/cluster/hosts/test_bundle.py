@@ -1,7 +1,5 @@
 """A bundle gives a host the files of its cluster, and nothing else."""
 
-from __future__ import annotations
-
 import gzip
 import tarfile
 

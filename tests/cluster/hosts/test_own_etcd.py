@@ -1,7 +1,5 @@
 """A host remembers who runs its etcd member."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """A change of the hosts reaches the configuration, and from there the running processes."""
 
-from __future__ import annotations
-
 from contextlib import closing, nullcontext
 
 import pytest

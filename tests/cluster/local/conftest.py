@@ -1,7 +1,5 @@
 """Port reservations that end with their test."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

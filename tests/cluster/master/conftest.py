@@ -1,7 +1,5 @@
 """One etcd cluster for the tests of a module. Each test has a chain of its own there."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

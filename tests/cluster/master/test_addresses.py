@@ -1,7 +1,5 @@
 """A slave whose address was changed in cluster.json is reached at the new one."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 from pathlib import Path

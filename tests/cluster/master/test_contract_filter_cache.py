@@ -1,7 +1,5 @@
 """The master sends its filter of the directory only once that has every contract."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

@@ -1,7 +1,5 @@
 """Gateways hear from the master who is there, and what the replicas do."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """etcd's leader leaves a host that loses packets, whichever master leads, or none."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import asynccontextmanager, closing
 from types import SimpleNamespace

@@ -1,7 +1,5 @@
 """Slaves join and leave. A slave that doesn't fit is refused with a clear message, and nothing changes."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

@@ -1,8 +1,6 @@
 """The master serves the slaves in its topology. It ignores the messages of others, and keeps only a few of their
 connections."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Mapping
 from contextlib import AsyncExitStack, asynccontextmanager

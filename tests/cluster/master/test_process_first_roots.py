@@ -1,7 +1,5 @@
 """With a large genesis file, each first state is built once, by its slave, and block 0 is the same as ever."""
 
-from __future__ import annotations
-
 from collections import Counter
 from pathlib import Path
 from typing import Any

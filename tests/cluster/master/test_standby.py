@@ -1,7 +1,5 @@
 """A standby has the same chain as the leading master, and goes on with it."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import shutil

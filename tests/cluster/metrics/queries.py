@@ -1,7 +1,5 @@
 """The alerts and the dashboard that come with the node, and a reader for scrapes."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Final

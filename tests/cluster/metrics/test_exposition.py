@@ -1,7 +1,5 @@
 """Measurements become text that Prometheus accepts, whichever version has sent them."""
 
-from __future__ import annotations
-
 from cluster.metrics.catalogue import Metric
 from cluster.metrics.exposition import expose
 from cluster.metrics.measuring import Durations

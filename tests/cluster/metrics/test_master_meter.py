@@ -1,7 +1,5 @@
 """Only committed epochs have a time, and each aborted attempt counts once."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from unittest.mock import Mock
 

@@ -1,7 +1,5 @@
 """A peer that doesn't know the query is there; one that is silent isn't."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

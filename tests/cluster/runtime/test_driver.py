@@ -1,7 +1,5 @@
 """A driver carries out effects in their order, and stops at the first error."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 import time

@@ -14,7 +14,6 @@ from quarkparsec import limits
 from quarkparsec.errors import InvalidInput
 from quarkparsec.kernels.running import has_machine_code
 from quarkparsec.kernels.subset import Record, entry
-from tests.crypto.binding import BINDING
 
 
 @pytest.fixture
@@ -167,7 +166,7 @@ def test_another_release_or_limit_gets_machine_code_of_its_own(compiler, monkeyp
         ("llvmlite", "the plain interpreter (", 7),
         ("blake2b", "blake2b-py is missing", 190),
         ("mclbn256", "mclbn256 is missing", 160),
-        (BINDING, f"{BINDING.replace('_', '-')} is missing", 60),
+        ("btclib_secp256k1", "btclib-secp256k1 is missing", 60),
         ("sha3", "safe-pysha3 is missing", 3),
     ],
 )
@@ -203,7 +202,7 @@ def test_no_kernel_is_compiled_if_the_environment_asks_for_python(wanted, monkey
     assert not has_machine_code(Untranslatable)
 
 
-OPTIONAL = ("llvmlite", "blake2b", "mclbn256", BINDING, "sha3")
+OPTIONAL = ("llvmlite", "blake2b", "mclbn256", "btclib_secp256k1", "sha3")
 USE_ALL = """
 from cluster.runtime import engine
 from quarkparsec.crypto import keccak, secp256k1
@@ -255,16 +254,3 @@ def test_any_failure_of_a_library_leads_to_its_fallback_and_is_named(tmp_path, s
     assert len(warnings) == len(OPTIONAL)
     assert all("can't be loaded (" in line for line in warnings[1:])
     assert source is HOLLOW or all("(undefined symbol)" in line for line in warnings)
-
-
-@pytest.mark.parametrize(
-    ("has_fork", "said"), [(True, "plyvel_next"), (False, "OSError: no room")]
-)
-def test_a_broken_leveldb_gives_way_to_its_fork_or_is_named(tmp_path, has_fork, said):
-    (tmp_path / "plyvel.py").write_text("raise OSError('no room')")
-    (tmp_path / "plyvel_next.py").touch()
-    program = "import sys\n" + ("" if has_fork else "sys.modules['plyvel_next'] = None\n")
-    program += "from cluster.disk.binding import plyvel; sys.exit(plyvel.__name__)"
-    variables = {**os.environ, "PYTHONPATH": f"{tmp_path}{os.pathsep}{ROOT}"}
-    done = subprocess.run([sys.executable, "-c", program], env=variables, capture_output=True)
-    assert done.stderr.decode().splitlines()[-1] == said

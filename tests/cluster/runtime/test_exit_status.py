@@ -1,7 +1,5 @@
 """How a launcher describes the end of a process."""
 
-from __future__ import annotations
-
 import signal
 
 import pytest

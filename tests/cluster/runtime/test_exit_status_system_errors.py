@@ -1,7 +1,5 @@
 """Errors of the operating system are explained in a sentence with the path."""
 
-from __future__ import annotations
-
 import errno
 import os
 from pathlib import Path

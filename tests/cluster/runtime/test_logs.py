@@ -1,7 +1,5 @@
 """Whatever a process says is one record, in either format."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

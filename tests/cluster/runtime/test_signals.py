@@ -1,7 +1,5 @@
 """A tied process ends together with its parent, however early the parent ends."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """The first slave of a new chain, and a gateway that asks it."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from cluster.bus.identity import Identity

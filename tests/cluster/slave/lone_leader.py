@@ -1,7 +1,5 @@
 """A leading shard without followers, opened as a slave opens it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Sequence
 from contextlib import nullcontext

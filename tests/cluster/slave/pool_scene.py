@@ -1,7 +1,5 @@
 """Real slaves on one event loop, for stories about their waiting transactions."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import ExitStack, closing
 

@@ -1,7 +1,5 @@
 """Calls take turns in a limited number of sandboxes. A caller that disconnects makes room at once."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """Messages between the shards of two slaves arrive over real sockets. Unauthorized senders are disconnected."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

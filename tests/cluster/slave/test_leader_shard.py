@@ -1,7 +1,5 @@
 """One shard with a real database: its state, its pool, and requests that wait for it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

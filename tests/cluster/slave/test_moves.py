@@ -1,7 +1,5 @@
 """A shard moves from one slave to another while it works, with real databases and sockets."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A slave holds the shards that the topology gives it, and answers queries about them."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

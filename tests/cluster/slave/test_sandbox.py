@@ -1,7 +1,5 @@
 """A sandbox answers or is killed. No call outlives its time limit, its memory limit or its slave."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 import os

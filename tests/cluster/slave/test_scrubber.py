@@ -1,7 +1,5 @@
 """Damage in a table that nobody reads is found, and only there."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import weakref

@@ -1,7 +1,5 @@
 """If one shard fails, the others continue. The shard is reopened when the cause is gone."""
 
-from __future__ import annotations
-
 import asyncio
 import shutil
 from collections.abc import Callable, Mapping

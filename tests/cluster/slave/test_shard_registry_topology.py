@@ -1,7 +1,5 @@
 """A slave saves the last topology that it received."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The answers of a slave while another one copies its shard."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What a pool has accepted outlives it: a restart, a crash, a failure, another leader."""
 
-from __future__ import annotations
-
 import asyncio
 import errno
 import threading

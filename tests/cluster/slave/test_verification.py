@@ -1,7 +1,5 @@
 """A separate process compares a copied database with the state root on the root chain."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 exchange.json is exchange.sol as solc compiled it, so the tests need no compiler.
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Final, NamedTuple

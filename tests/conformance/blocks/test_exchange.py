@@ -1,7 +1,5 @@
 """The exchange's calls follow its ABI, and its contracts are where the load looks for them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

@@ -14,7 +14,8 @@ from tests.conformance.blocks import readers
 from tests.conformance.blocks.plain_evm import PlainEvm
 from tests.conformance.blocks.shown import Shown
 from tests.conformance.blocks.spread_load import SpreadLoad, compile_libraries
-from tests.conformance.specification import Specification, needed
+from tests.conformance.oracles import oracles_needed
+from tests.conformance.specification import Specification
 from tests.patience import wait_for
 from tests.plants import Symptom, expect
 from tests.serializability.violation import Violation
@@ -26,7 +27,7 @@ from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import ROOT, RunningCluster
 from tests.system.processes.wallet import recipient, rich
 
-pytestmark = [pytest.mark.processes, needed, node_needed]
+pytestmark = [pytest.mark.processes, oracles_needed, node_needed]
 
 ROUNDS = amount("BLOCK_ROUNDS", 1)
 TRANSACTIONS = 32

@@ -1,7 +1,5 @@
 """Fields of a call, as clients send them."""
 
-from __future__ import annotations
-
 TO = "0x" + "70" * 20
 SLOT = "0x" + "01" * 32
 AUTHORIZATION = {

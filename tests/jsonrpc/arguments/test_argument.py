@@ -1,7 +1,5 @@
 """Positional arguments."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.arguments.argument import Argument, read_arguments

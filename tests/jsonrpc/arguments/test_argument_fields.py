@@ -1,7 +1,5 @@
 """Names are read as geth reads them: in any case."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """References to blocks."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

@@ -1,7 +1,5 @@
 """A fingerprint has three fields, all of them valid numbers."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

@@ -1,7 +1,5 @@
 """The transaction object of eth_call and eth_estimateGas, in every form that tools send."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

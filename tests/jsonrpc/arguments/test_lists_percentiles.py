@@ -1,7 +1,5 @@
 """The reward percentiles of eth_feeHistory."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

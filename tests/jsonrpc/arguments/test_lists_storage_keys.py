@@ -1,7 +1,5 @@
 """The storage keys of eth_getProof."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

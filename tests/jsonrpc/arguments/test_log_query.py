@@ -1,7 +1,5 @@
 """The filter object of eth_getLogs."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

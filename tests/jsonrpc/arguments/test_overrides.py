@@ -1,7 +1,5 @@
 """State overrides and block overrides, as tools send them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Numbers, bytes and switches."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

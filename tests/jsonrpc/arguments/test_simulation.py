@@ -1,7 +1,5 @@
 """The payload of eth_simulateV1."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """The options of debug_trace*."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

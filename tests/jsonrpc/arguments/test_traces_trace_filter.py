@@ -1,7 +1,5 @@
 """The filter object of trace_filter."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

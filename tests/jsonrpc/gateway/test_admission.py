@@ -1,7 +1,5 @@
 """Batches pause while a block is late, but only once and not for long."""
 
-from __future__ import annotations
-
 from quarkparsec.jsonrpc.gateway.admission import Backpressure
 from quarkparsec.limits import (
     BACKPRESSURE_FREE_TRANSACTIONS,

@@ -1,7 +1,5 @@
 """Filters: the newest version counts, and there is only so much room."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.gateway import filter_store as filters_module

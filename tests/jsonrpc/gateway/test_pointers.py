@@ -1,7 +1,5 @@
 """A slave keeps a bounded number of pointers to transactions."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import keccak

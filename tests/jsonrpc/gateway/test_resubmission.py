@@ -1,7 +1,5 @@
 """A gateway remembers its latest transactions, and offers them to a new leader."""
 
-from __future__ import annotations
-
 from quarkparsec.jsonrpc.gateway.resubmission import (
     Clearings,
     LocalTransactions,

@@ -1,7 +1,5 @@
 """Which locations a gateway remembers, and when it forgets them. tests/cluster/gateway tests its decisions."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from typing import Final
 

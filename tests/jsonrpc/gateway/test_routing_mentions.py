@@ -1,7 +1,5 @@
 """Which bytes of init code could be addresses, and how many of them are taken."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.contract_keys import mentions

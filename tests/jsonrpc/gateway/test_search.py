@@ -1,7 +1,5 @@
 """A transaction is only unknown if every slave, with the same topology, has searched up to the latest epoch."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.errors import Elsewhere, InvalidInput, Unavailable

@@ -1,7 +1,5 @@
 """admin_*: the operations that each request starts, and the errors for malformed ones."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

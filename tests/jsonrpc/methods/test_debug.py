@@ -1,7 +1,5 @@
 """debug_trace*: which transactions are traced, and what else clients get."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.jsonrpc import execution_apis

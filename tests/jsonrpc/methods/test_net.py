@@ -1,7 +1,5 @@
 """net_*: the network."""
 
-from __future__ import annotations
-
 from quarkparsec.wire.network import NetworkStatus, SourceStatus
 
 

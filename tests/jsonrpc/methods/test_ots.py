@@ -1,7 +1,5 @@
 """ots_*: what Otterscan gets."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.jsonrpc.accounts import ALICE, BOB, CREATED, RELAY, TOKEN, hash_of, reason, sign, text

@@ -1,7 +1,5 @@
 """ots_*: the pages of an account's transactions, and the limits of a search."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import AsyncMock
 

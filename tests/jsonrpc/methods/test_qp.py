@@ -1,7 +1,5 @@
 """qp_*: the parts of a sharded chain that Ethereum doesn't have."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.chain_ids import key_chain_id

@@ -1,7 +1,5 @@
 """qp_*: follow a transaction, from its acknowledgement to its result."""
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from unittest.mock import AsyncMock

@@ -1,7 +1,5 @@
 """debug_getRaw*: what is encoded agrees with the same blocks in JSON."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.codec import rlp

@@ -1,7 +1,5 @@
 """The node's description of its methods has exactly those that requests are dispatched to, each with its schemas."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.jsonrpc.arguments.argument import Argument

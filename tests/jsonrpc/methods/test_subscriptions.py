@@ -1,7 +1,5 @@
 """Subscriptions: what a client can subscribe to, and how it is refused."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.log import LogFilter

@@ -1,9 +1,8 @@
 """The tables of public and admin methods. The documentation, the tests and the code have the same ones."""
 
-from __future__ import annotations
-
 import ast
 import re
+from ast import parse
 from functools import cache
 from pathlib import Path
 
@@ -17,7 +16,6 @@ from quarkparsec.jsonrpc.method import Method
 from quarkparsec.jsonrpc.methods.admin import ADMIN_METHODS
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.table import METHODS
-from tests.parsing import parse
 
 HERE = Path(__file__).parent
 PAGES = ("json-rpc.md", "admin.md", "dev-methods.md")

@@ -1,7 +1,5 @@
 """trace_*: the calls of transactions, blocks and ranges."""
 
-from __future__ import annotations
-
 import orjson
 import pytest
 

@@ -1,7 +1,5 @@
 """txpool_*: the pools of all shards together."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.methods import txpool

@@ -1,7 +1,5 @@
 """Reports of activity say what crossed between shards, and stay small."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 from quarkparsec.chain.legs import Credit, CreditsFrom, Crossings, ExecutionLeg, Legs, WriteSet

@@ -1,7 +1,5 @@
 """A filter position leads to the last block that its client and the chain have in common."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

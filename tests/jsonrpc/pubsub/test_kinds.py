@@ -1,7 +1,5 @@
 """Ids of subscriptions and filters."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.pubsub.kinds import new_id

@@ -1,7 +1,5 @@
 """Pages have the logs that eth_getLogs finds."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import orjson

@@ -1,7 +1,5 @@
 """The index finds exactly the logs that match."""
 
-from __future__ import annotations
-
 from hypothesis import given
 from hypothesis import strategies as st
 

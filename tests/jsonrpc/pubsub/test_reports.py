@@ -1,7 +1,5 @@
 """Reports have what the methods answer."""
 
-from __future__ import annotations
-
 import orjson
 import pytest
 

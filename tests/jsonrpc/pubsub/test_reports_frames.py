@@ -1,7 +1,5 @@
 """Frames that another implementation of WebSockets reads back."""
 
-from __future__ import annotations
-
 import orjson
 import pytest
 from websockets.frames import Frame, Opcode

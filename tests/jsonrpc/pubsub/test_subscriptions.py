@@ -1,7 +1,5 @@
 """Subscriptions: who hears of what, and how many there may be."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.log import LogFilter

@@ -1,7 +1,5 @@
 """A census of real databases finds every wei, and notices one too many."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 
 import pytest

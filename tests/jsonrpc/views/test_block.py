@@ -1,7 +1,5 @@
 """Blocks in JSON."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.block import BodyEntry, RootBlock, ShardSummary
 from quarkparsec.chain.header import Header
 from quarkparsec.jsonrpc.views.block import block_view

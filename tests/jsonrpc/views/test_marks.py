@@ -1,7 +1,5 @@
 """The position of each shard's transactions in a block of the cluster."""
 
-from __future__ import annotations
-
 from quarkparsec.jsonrpc.views.marks import index_of, mark, participating, transaction_count
 from quarkparsec.types import ShardId
 

@@ -1,7 +1,5 @@
 """Receipts and logs in JSON. They are numbered across all shards, in the same way everywhere."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.jsonrpc.accounts import CREATED, reason, text

@@ -1,7 +1,5 @@
 """A transaction's position in the serial order, from the blocks of its epoch."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.legs import ExecutionLeg, Legs, TicketLeg, WriteSet
 from quarkparsec.chain.receipt import Receipt

@@ -1,7 +1,5 @@
 """Transactions in JSON."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

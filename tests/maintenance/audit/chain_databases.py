@@ -1,7 +1,5 @@
 """The databases of a small simulated cluster, in memory. Tests tamper with them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import cache
 from itertools import count

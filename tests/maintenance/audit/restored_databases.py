@@ -1,7 +1,5 @@
 """The databases of a cluster, before and after a split, and shards that are restored from them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from quarkparsec.maintenance.audit.restoring import Restoration

@@ -1,7 +1,5 @@
 """The databases of a simulated cluster that splits its shards."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Correct databases pass the audit, and any change of a wei, a hash or a row is found."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from random import Random

@@ -1,7 +1,5 @@
 """The databases of split shards pass the audit, swept or not, and an incorrect split is found."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple

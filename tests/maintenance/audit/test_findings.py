@@ -1,7 +1,5 @@
 """The number of findings is limited, and unreadable data is a finding."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Corrupt, InvalidInput, Unavailable

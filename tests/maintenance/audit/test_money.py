@@ -1,7 +1,5 @@
 """The legs of two shards' blocks match, or the audit says where they don't."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import replace
 from typing import Any

@@ -1,7 +1,5 @@
 """A shard is restored from the remaining databases. It passes the audit, or it isn't restored at all."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Corrupt

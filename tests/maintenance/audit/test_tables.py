@@ -1,7 +1,5 @@
 """The audit of one shard's flat tables, tries and codes."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.block import SWEPT

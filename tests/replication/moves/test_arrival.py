@@ -1,7 +1,5 @@
 """An incomplete copy can be discarded at any time. A complete one is kept until the master decides."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,8 +1,6 @@
 """The master moves one shard at a time. If anything fails before the topology is written, the shard stays where it
 is."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

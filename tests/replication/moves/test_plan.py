@@ -1,7 +1,5 @@
 """Drains and growing groups keep the replicas of a shard on different hosts."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Rejected

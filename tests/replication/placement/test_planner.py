@@ -1,7 +1,5 @@
 """Busy shards are spread by their load, idle ones by their number. Moves with little benefit aren't proposed."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import combinations, islice
 from random import Random

@@ -1,7 +1,5 @@
 """A copy replays the shard's blocks and reaches the same state. Blocks that don't follow are refused."""
 
-from __future__ import annotations
-
 from dataclasses import replace
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Copies from different moments are brought to one root block."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.block import ShardBlock

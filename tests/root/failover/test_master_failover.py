@@ -1,7 +1,5 @@
 """Whoever may lead has everything that was ever committed, whatever happened to disks, and to etcd."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

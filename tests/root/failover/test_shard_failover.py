@@ -1,7 +1,5 @@
 """Which replica leads a shard next."""
 
-from __future__ import annotations
-
 from quarkparsec.root.failover.shard_failover import (
     is_close,
     misplaced,

@@ -1,7 +1,5 @@
 """A master's last minute under a scripted load."""
 
-from __future__ import annotations
-
 from quarkparsec.root.load.advice import report_load
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.topology import SlavePlace, first_topology

@@ -1,7 +1,5 @@
 """The sentence on more slaves is true under each kind of load."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

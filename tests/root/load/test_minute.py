@@ -1,7 +1,5 @@
 """The last minute's sums are right, end after a minute, and take bounded memory."""
 
-from __future__ import annotations
-
 import tracemalloc
 
 from quarkparsec.root.load.advice import ROWS_MAX

@@ -1,7 +1,5 @@
 """The access list of a call has what it finds cold without one, and begins with the contract that it uses most."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.chain.creation import create_address

@@ -1,7 +1,5 @@
 """Delegations are set before the first frame and stay if it fails. Each is for one account of the authority."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

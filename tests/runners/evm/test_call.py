@@ -1,7 +1,5 @@
 """An unsigned call may do anything, but none of its changes remain."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

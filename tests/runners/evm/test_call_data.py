@@ -1,7 +1,5 @@
 """Call data can be a window onto the caller's memory. It reads like a copy of the bytes, but saves copying them."""
 
-from __future__ import annotations
-
 import hashlib
 
 from hypothesis import given

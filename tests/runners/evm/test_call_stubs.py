@@ -1,7 +1,5 @@
 """Under the contract rule, a call reports the contracts whose code it couldn't use."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.runners.call_message import CallMessage

@@ -1,8 +1,6 @@
 """By default, contracts can call code under any shard key. Under QuarkChain's rule (`same_key`), a call of code with
 another key behaves like a call of 600080fd, whatever the code is."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

@@ -1,7 +1,5 @@
 """An estimate is enough gas, and hardly more than needed."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The rules of the forks differ as in Ethereum."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.fork import FEATURES, FORKS, PRECOMPILES

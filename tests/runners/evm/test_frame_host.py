@@ -1,7 +1,5 @@
 """What a machine gets from its host: the EVM's storage, calls, logs and prices, and rows."""
 
-from __future__ import annotations
-
 import threading
 
 import pytest

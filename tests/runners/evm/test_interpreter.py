@@ -1,7 +1,5 @@
 """How frames end, with geth's messages, and how deeply they can nest."""
 
-from __future__ import annotations
-
 import sys
 import threading
 

@@ -1,7 +1,5 @@
 """One transaction: who pays, and which changes remain."""
 
-from __future__ import annotations
-
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.types import Recipient
 from tests.runners.assembler import assemble, deploying, returning

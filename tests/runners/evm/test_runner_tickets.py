@@ -1,7 +1,5 @@
 """Transactions with a ticket: they run with copies of what lives in other shards, and say what they changed there."""
 
-from __future__ import annotations
-
 from itertools import count
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A watched execution has the same result, and its watcher learns about every call and every instruction."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import Rejected

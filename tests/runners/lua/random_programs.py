@@ -7,8 +7,6 @@ a seed for the order of the programs, and for other programs that run before the
 planted to show that the lines tell.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import sys

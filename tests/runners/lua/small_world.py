@@ -1,7 +1,5 @@
 """A world of Lua contracts without shards, fees and an EVM. It keeps to the rules of runners/host.py."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from dataclasses import dataclass, field
 from typing import Any

@@ -1,7 +1,5 @@
 """Encodings are those of eth-abi, and what isn't one is refused."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

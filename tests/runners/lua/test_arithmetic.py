@@ -1,7 +1,5 @@
 """Operators on numbers are Python's on whole numbers, and overflow where 256 bits end."""
 
-from __future__ import annotations
-
 import operator
 from collections.abc import Callable
 

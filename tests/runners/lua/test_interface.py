@@ -1,7 +1,5 @@
 """Lines of an interface, as ethers writes them."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.errors import InvalidInput

@@ -1,7 +1,5 @@
 """What programs can ask of the world."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

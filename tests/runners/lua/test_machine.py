@@ -1,7 +1,5 @@
 """Calls and creations: which function runs, and what its caller sees."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

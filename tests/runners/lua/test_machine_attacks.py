@@ -4,8 +4,6 @@ Each one is refused at its creation, or fails as any program does. What they wou
 aren't declared are refused before anything runs, and everything that runs has a price.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -4,8 +4,6 @@
 usual 200.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

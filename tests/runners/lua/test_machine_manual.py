@@ -1,7 +1,5 @@
 """What the pages on Lua show works, and costs what they say."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What remains when a program has ended: nothing."""
 
-from __future__ import annotations
-
 import gc
 import weakref
 

@@ -1,7 +1,5 @@
 """Tables behave as Lua's, but the same everywhere: their length, their order, and what is left of deleted items."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

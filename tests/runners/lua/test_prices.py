@@ -1,7 +1,5 @@
 """Each block has the prices of its revision, and a transaction pays once for each translation."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.rules import ONLY_GAS_DECIDES

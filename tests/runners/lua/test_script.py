@@ -1,7 +1,5 @@
 """The language: what is Lua's, what is refused, and what a call pays for the translation."""
 
-from __future__ import annotations
-
 import pytest
 from lupa.lua54 import LuaRuntime
 

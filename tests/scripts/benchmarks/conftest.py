@@ -1,7 +1,5 @@
 """The ports of the benchmarks' clusters."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from types import SimpleNamespace
 from unittest.mock import patch

@@ -1,7 +1,5 @@
 """Runs a benchmark in this process, and makes sample reports."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The comparison with anvil says what it needs, and takes its ratios within rounds."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import sys

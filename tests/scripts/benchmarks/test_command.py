@@ -1,7 +1,5 @@
 """Every benchmark can be called as its help says."""
 
-from __future__ import annotations
-
 import inspect
 
 import click

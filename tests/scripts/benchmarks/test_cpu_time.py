@@ -1,7 +1,5 @@
 """The CPU time of a process includes that of the processes that it has started."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

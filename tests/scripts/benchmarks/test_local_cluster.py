@@ -1,7 +1,5 @@
 """The chain that benchmarks run on, and what they say if it can't start."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The report changes only the figures of the benchmarks that have succeeded. No other text has such figures."""
 
-from __future__ import annotations
-
 import re
 import runpy
 import shutil

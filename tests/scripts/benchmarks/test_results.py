@@ -1,7 +1,5 @@
 """A benchmark saves what it has found, and says whether that can be trusted."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import orjson

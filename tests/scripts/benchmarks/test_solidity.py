@@ -1,7 +1,5 @@
 """Solidity is compiled once for each text, and the compiler's refusal is shown."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 

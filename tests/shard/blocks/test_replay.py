@@ -1,7 +1,5 @@
 """A replay of a block's body gives the same header, or the replica stops."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A block with cross-shard legs can be replayed from its body alone, and any change of a leg is noticed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from dataclasses import replace
 from functools import cache

@@ -1,7 +1,5 @@
 """Both halves after a split: the contents of their databases, and the blocks that they show."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.block import SWEEP_BEGINS
 from quarkparsec.replication.stream import read_applied_position, read_replica
 from quarkparsec.shard.blocks import rows

@@ -1,7 +1,5 @@
 """Rows that are no longer needed are deleted piece by piece, and no others."""
 
-from __future__ import annotations
-
 from unittest.mock import Mock, patch
 
 import pytest

@@ -1,7 +1,5 @@
 """A committed block can be read from disk."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import keccak

@@ -1,7 +1,5 @@
 """A shard with three blocks, which have a transfer and logs."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.types import ShardKey

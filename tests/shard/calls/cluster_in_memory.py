@@ -1,7 +1,5 @@
 """A cluster whose databases are in memory. It answers calls as a gateway and the sandboxes do."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

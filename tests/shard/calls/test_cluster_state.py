@@ -1,7 +1,5 @@
 """A call sees the accounts of all shards as if there were only one shard, wherever it runs."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Clients with little use go first, and no client's calls can block those of others."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import pytest

@@ -1,7 +1,5 @@
 """The recent use of clients is remembered for a while, for a limited number of them."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.limits import CALL_USE_HALF_LIFE_MS

@@ -1,7 +1,5 @@
 """What a call assumes is true for it, wherever the accounts live, and for nobody else."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest

@@ -1,7 +1,5 @@
 """Independent reads of other shards take few queries, however many they are, and scouting changes no answer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """A remote snapshot reads like a local one."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 import pytest

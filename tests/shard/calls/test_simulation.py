@@ -1,7 +1,5 @@
 """Simulated calls build on each other, wherever their accounts live, and keep the rules that the client chooses."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import msgspec

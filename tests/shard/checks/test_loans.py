@@ -1,7 +1,5 @@
 """A replay shows whether shards lent what they had, and took back what the calls returned."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from functools import cache

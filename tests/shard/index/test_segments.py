@@ -1,7 +1,5 @@
 """The rows of the index."""
 
-from __future__ import annotations
-
 import pytest
 from pyroaring import BitMap
 

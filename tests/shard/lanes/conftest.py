@@ -1,7 +1,5 @@
 """Fixtures for tests of the lanes."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -47,7 +47,9 @@ class LedgerShards(FourShards):
         Their tickets are for the shard `place`, or else for their senders', as those of a spread contract are.
         """
         keys = [each.origin_key if place is None else place for each in calls]
-        self.last = self.run(*map(Candidate.pinned, map(self.candidate, calls), keys), **terms)
+        self.last = self.run(
+            *map(Candidate.pinned, map(self.candidate, calls), keys, strict=False), **terms
+        )
         assert all(self.last.done(each).receipt.status for each in calls)
         return [self.last.done(each).shard_id for each in calls]
 

@@ -1,7 +1,5 @@
 """The time that execution may take per block, with a simulated clock."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.limits import BLOCK_TIME_MS

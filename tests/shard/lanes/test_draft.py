@@ -1,7 +1,5 @@
 """A growing body finds its transactions, up to the given count."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.block import BodyEntry
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.shard.lanes.draft import Positions

@@ -1,7 +1,5 @@
 """Lane 1: which transactions run on this shard's own state, which are left to later lanes, and which wait."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

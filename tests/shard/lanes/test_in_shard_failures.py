@@ -1,7 +1,5 @@
 """A transaction that fails in the EVM in lane 1 only changes the nonce and pays the fee, as in py-evm."""
 
-from __future__ import annotations
-
 from typing import Final, NamedTuple
 
 import pytest

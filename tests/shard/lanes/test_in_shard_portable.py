@@ -1,7 +1,5 @@
 """Portable code runs in its caller's shard. Whoever only needs rows of neighbours needs no other shard."""
 
-from __future__ import annotations
-
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.runners.host import Host
 from tests.runners.python_machine import program, slot

@@ -1,7 +1,5 @@
 """Which lane a transaction takes, and which shards it needs."""
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import patch
 

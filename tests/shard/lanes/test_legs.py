@@ -1,7 +1,5 @@
 """Lane 4: a shard credits the money that other shards have sent."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.legs import Credit, Legs
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.legs import apply_credits, credit_fees

@@ -1,7 +1,5 @@
 """Once a shard has the formulas of a token's function, a call runs once, whoever its sender and payee are."""
 
-from __future__ import annotations
-
 from collections import Counter
 from itertools import count
 from random import Random

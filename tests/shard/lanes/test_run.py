@@ -1,7 +1,5 @@
 """Which lanes a shard requests, which shards they need, and how messages are sent and received."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Lane 3: money leaves in nonce order and arrives exactly once, in the same epoch."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 from typing import Any

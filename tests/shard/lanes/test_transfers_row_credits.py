@@ -1,7 +1,5 @@
 """Additions to rows of other shards travel like money: in the same epoch, without locks."""
 
-from __future__ import annotations
-
 from random import Random
 
 from quarkparsec.chain.legs import CreditsFrom

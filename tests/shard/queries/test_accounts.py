@@ -1,11 +1,9 @@
 """What a shard says about accounts, whether they live there or not."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.shard.queries.accounts import Lend, ReadAccount, ReadCode, ReadStorage
-from quarkparsec.shard.queries.query import Query, Result
+from quarkparsec.shard.queries.query import Query
 from quarkparsec.shard.queries.shard import Shard
 from quarkparsec.shard.queries.table import encode_response, read_response
 from quarkparsec.state.account import DELEGATION_PREFIX, Account
@@ -38,7 +36,7 @@ GENESIS: Final = genesis_with(
 STORES: Final = first_stores(GENESIS)
 
 
-def ask(shard_id: int, query: Query[Any, Result]) -> Result:
+def ask[Result](shard_id: int, query: Query[Any, Result]) -> Result:
     here = ShardId(shard_id)
     shard = Shard(GENESIS, here, None, STORES[here], 4)  # these queries are about the state alone
     return read_response(query, encode_response(query, shard))

@@ -1,7 +1,5 @@
 """Every query and every answer arrives unchanged."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

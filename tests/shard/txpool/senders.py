@@ -1,7 +1,5 @@
 """Senders, rules and transactions for tests of the pool."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT
 from quarkparsec.shard.candidate import Candidate

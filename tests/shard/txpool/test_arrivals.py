@@ -1,7 +1,5 @@
 """Arrivals: each is told once, as long as somebody asks."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.limits import ARRIVALS_AFTER_START_MS, ARRIVALS_MS

@@ -1,7 +1,5 @@
 """The journal of the pools: what it writes, and what can be read of it."""
 
-from __future__ import annotations
-
 import math
 from functools import cache
 

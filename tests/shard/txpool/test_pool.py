@@ -1,7 +1,5 @@
 """The pool: which transactions it admits, in which order it returns them, and which ones it evicts."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Labels: the keys that a transaction says it will access, derived only from the transaction and the genesis."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Transactions that may never pay are offered by contract and by arrival, and not by their tips."""
 
-from __future__ import annotations
-
 from itertools import count
 
 import pytest

@@ -1,7 +1,5 @@
 """Transactions that return to a pool keep their order, and undo nothing."""
 
-from __future__ import annotations
-
 from quarkparsec.shard.candidate import Candidate
 from quarkparsec.shard.txpool.pool import Pool
 from quarkparsec.shard.txpool.stranded import Stranded, in_nonce_order, is_new_to, is_superseded

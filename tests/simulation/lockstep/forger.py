@@ -150,7 +150,7 @@ class Forger:
             block = sign(self.scene.genesis, root, bodies)
             BlockRange.of([block], 1)
             return block
-        except (TypeError, ValueError, OverflowError, struct.error, InvalidInput):
+        except TypeError, ValueError, OverflowError, struct.error, InvalidInput:
             return None
 
     def _built(self, epoch):

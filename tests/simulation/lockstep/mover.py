@@ -76,7 +76,7 @@ def moved(checker, scene, move):
     try:
         mover.include(scene.candidates[0].transaction)
         sealed = mover.seal()
-    except (InvalidBlock, Rejected, KeysNeeded):
+    except InvalidBlock, Rejected, KeysNeeded:
         return None
     stores = [scene.disks[each].snapshot() for each in range(scene.parent.shard_count)]
     for shard_id, built in sealed.shards.items():

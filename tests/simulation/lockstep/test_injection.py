@@ -113,7 +113,7 @@ def _swallow_errors(monkeypatch):
     def swallowing(*arguments):
         try:
             return take(*arguments)
-        except (MemoryError, RecursionError, KeyError):
+        except MemoryError, RecursionError, KeyError:
             return NoEffect("it has failed")
 
     monkeypatch.setattr(Taker, "_take", swallowing)

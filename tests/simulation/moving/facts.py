@@ -1,7 +1,5 @@
 """The processes and shards of the moving simulation, and its stand-in for block hashes."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.types import Hash32

@@ -1,7 +1,5 @@
 """The master in the moving simulation: the real mover, and the parts of the root machine that it needs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial

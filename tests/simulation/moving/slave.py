@@ -1,7 +1,5 @@
 """A slave in the moving simulation: its machine, its shards and its copies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial

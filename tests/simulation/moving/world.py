@@ -5,8 +5,6 @@ blocks. Each action of a process is one step. A process can crash before any ste
 disk, and restarts.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Set
 from random import Random

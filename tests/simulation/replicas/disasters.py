@@ -3,8 +3,6 @@
 Of each shard's disks, one may be lost at a time. Until it has been filled again, the others must do.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from random import Random
 from typing import TYPE_CHECKING, Final

@@ -4,8 +4,6 @@ The masters use the real client, so it gets requests as etcd's JSON gateway does
 late, or twice, and its answer may be lost. Then the client gives up, and nobody knows what becomes of it.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Callable, Mapping
 from functools import partial

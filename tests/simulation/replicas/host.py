@@ -1,12 +1,10 @@
 """A process of a replicated cluster, which does several things side by side."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 
 from tests.simulation.process import Process
 
-Activity = Generator[int, None, None]
+Activity = Generator[int]
 """Something that a process does. It yields the milliseconds until it goes on, and ends with the process."""
 
 

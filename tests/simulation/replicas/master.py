@@ -3,8 +3,6 @@
 The copy of the chain, the log, the lease, its transfer and the promotions are the real ones.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -201,7 +199,7 @@ class Master(BusyProcess):
         try:
             self.volume.check_writable()
             self._store.write(effect.batch, sync=effect.sync)
-        except (Deposed, DiskFault):
+        except Deposed, DiskFault:
             self._step_down()
         return Persisted(effect.token)
 

@@ -1,7 +1,5 @@
 """The network between masters and replicas. It decides who gets a message, and who may take it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec

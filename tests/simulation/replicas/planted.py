@@ -1,7 +1,5 @@
 """Planted bugs of masters, leaders and secondaries. The simulator must find each of them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from typing import Any, Final
 

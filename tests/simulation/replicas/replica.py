@@ -1,7 +1,5 @@
 """One replica. It carries out the tasks of its slave's `Lifecycle`, as `cluster/slave/replicas.py` does."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, Final
 
 from quarkparsec.errors import Corrupt, DiskFault, Unavailable

@@ -3,8 +3,6 @@
 It remembers the last topology, and all its replicas live and die with it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final

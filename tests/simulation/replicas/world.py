@@ -9,8 +9,6 @@ Transactions, clients, splits, changes of rules and checkers are those of `tests
 - In the end, all replicas of a shard have the same rows, and all masters the same chain.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import ExitStack
 from dataclasses import replace

@@ -5,8 +5,6 @@ A script sends transactions, holds back, drops or repeats messages, and crashes 
 must happen, and `until` fails if it doesn't: that proves that the scenario has reached its situation.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from itertools import count

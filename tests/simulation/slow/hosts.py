@@ -1,8 +1,6 @@
 """Slow processors and a slow network. A job takes simulated time for the gas that it executes, and its stopwatch
 shows that."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

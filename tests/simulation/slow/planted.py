@@ -1,7 +1,5 @@
 """Planted bugs that make valid transactions fail or starve."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any, Final
 from unittest.mock import patch

@@ -4,8 +4,6 @@ A block *passes over* a transaction that is its sender's next one, was in the po
 fee. Unlike `waits`, this knows no excuse: not the kind of the transaction, nor its lane, nor a full block.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import Final

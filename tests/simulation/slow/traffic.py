@@ -1,7 +1,5 @@
 """Transactions that succeed in any order: light and heavy ones of every lane, most of them walks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from random import Random
 from typing import Final

@@ -3,8 +3,6 @@
 So a transaction that gets its place only when the others are idle never gets it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from math import ceil

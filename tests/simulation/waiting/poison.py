@@ -4,8 +4,6 @@ The call runs in its sender's shard or in the other one. A slave dies at once or
 failover or after it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 
 from quarkparsec.replication.txpools.crash_guard import BANNED, CRASHES_MAX, VISITING_SUSPECT_MS

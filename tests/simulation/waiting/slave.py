@@ -1,7 +1,5 @@
 """A slave with the real `TxpoolReplicator` and real pools. Its shards' state is only the senders' nonces."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT

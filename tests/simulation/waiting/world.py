@@ -4,8 +4,6 @@ The seed chooses the hosts, and shrinks the sizes of messages and steps. Request
 slaves hear late of topologies, and hosts are lost one after the other, for a moment or for long.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from heapq import heappop, heappush
 from itertools import count

@@ -1,7 +1,5 @@
 """Request bodies and arguments that no honest client sends."""
 
-from __future__ import annotations
-
 import random
 from typing import Any, Final
 

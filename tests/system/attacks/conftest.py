@@ -3,8 +3,6 @@
 The files don't share one: how much a process's memory grows depends on what its allocator has been through.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

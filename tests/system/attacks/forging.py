@@ -1,7 +1,5 @@
 """Signs transactions that no wallet would sign: any fields, with a valid signature."""
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.codec import rlp

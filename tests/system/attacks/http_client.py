@@ -1,7 +1,5 @@
 """An HTTP client for attackers. It adds nothing to what the test sends."""
 
-from __future__ import annotations
-
 import contextlib
 import http.client
 import socket

@@ -1,7 +1,5 @@
 """A misbehaving peer on a bus connection, with or without the cluster's secret."""
 
-from __future__ import annotations
-
 import contextlib
 import secrets
 import socket

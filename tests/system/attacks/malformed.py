@@ -1,7 +1,5 @@
 """Malformed HTTP requests and WebSocket messages without end: correct ones, of which a few bytes were changed."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from typing import Final

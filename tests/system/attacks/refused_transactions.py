@@ -1,7 +1,5 @@
 """Transactions that a node must refuse, each with its reason."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.system.attacks.forging import GWEI, ORDER, legacy, typed, unsigned

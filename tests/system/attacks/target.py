@@ -1,7 +1,5 @@
 """The attacked cluster: its ports, its health, and its honest clients."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The admin port only accepts requests with a fresh token that was made with the secret."""
 
-from __future__ import annotations
-
 import time
 
 import orjson

@@ -1,7 +1,5 @@
 """Invalid bodies quickly get the correct error, and have no other effect."""
 
-from __future__ import annotations
-
 import random
 import socket
 from contextlib import suppress

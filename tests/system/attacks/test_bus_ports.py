@@ -1,7 +1,5 @@
 """The bus ports: peers without the secret are disconnected, and peers with it must still follow the rules."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Iterator

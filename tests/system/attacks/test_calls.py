@@ -1,7 +1,5 @@
 """Calls that never end, or take long, delay neither blocks nor the calls of other clients."""
 
-from __future__ import annotations
-
 import http.client
 import statistics
 import threading

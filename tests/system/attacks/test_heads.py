@@ -1,7 +1,5 @@
 """HTTP request heads: web pages, other encodings and protocol tricks are refused."""
 
-from __future__ import annotations
-
 import gzip
 import random
 import re

@@ -1,7 +1,5 @@
 """Clients that request huge answers: other clients are still served, and the memory is released."""
 
-from __future__ import annotations
-
 import socket
 import time
 from concurrent.futures import ThreadPoolExecutor

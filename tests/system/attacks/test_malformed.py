@@ -1,7 +1,5 @@
 """Malformed requests by the thousand neither stop the node, nor let it hang, grow, or fail internally."""
 
-from __future__ import annotations
-
 import asyncio
 import random
 from collections.abc import Iterator

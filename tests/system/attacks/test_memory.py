@@ -1,7 +1,5 @@
 """Thousands of invalid inputs at every port don't make any process grow."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor

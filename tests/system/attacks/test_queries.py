@@ -1,7 +1,5 @@
 """Queries at the edges of what the node allows get a result, or an error that says why not."""
 
-from __future__ import annotations
-
 import socket
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Clients that never finish are disconnected at a deadline. Meanwhile, others are served as usual."""
 
-from __future__ import annotations
-
 import contextlib
 import selectors
 import socket

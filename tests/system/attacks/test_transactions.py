@@ -1,7 +1,5 @@
 """Every kind of invalid transaction is refused with the error that wallets look for, and costs nothing."""
 
-from __future__ import annotations
-
 import random
 from typing import Final
 

@@ -1,7 +1,5 @@
 """One cluster for all clients, and their packages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

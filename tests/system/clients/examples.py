@@ -3,8 +3,6 @@
 Where clients disagree about how an argument is written, each way has an example.
 """
 
-from __future__ import annotations
-
 from base64 import b64encode
 from typing import Any, Final, NamedTuple
 

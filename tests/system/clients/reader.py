@@ -4,8 +4,6 @@ A block of `text` after the commands shows their output. There, `…` stands for
 differently. Commands whose first line says that they keep running get their own terminal, until the page ends.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import signal
@@ -18,7 +16,7 @@ from typing import Final
 from tests.cluster.free_port import free_cluster_port
 from tests.command import install_command
 from tests.patience import PATIENCE_S, wait_for
-from tests.system.clients.toolbox import NODE, Toolbox, run
+from tests.system.clients.toolbox import Toolbox, run
 
 STEP: Final = re.compile(
     r"^```sh\n(.+?)^```\n(?:\n```text\n(.+?)^```\n)?", re.MULTILINE | re.DOTALL
@@ -72,7 +70,7 @@ def _environment(folder: Path, toolbox: Toolbox) -> dict[str, str]:
     commands.mkdir()
     install_command(commands)
     foundry = toolbox.folder.glob("node_modules/@foundry-rs/*-*/bin")
-    tools = [commands, (toolbox.folder / NODE).parent, *foundry, os.environ["PATH"]]
+    tools = [commands, *foundry, os.environ["PATH"]]
     return {
         "PATH": os.pathsep.join(map(str, tools)),
         "FOUNDRY_SOLC": str(toolbox.folder / "solc.cjs"),

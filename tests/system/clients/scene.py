@@ -1,7 +1,5 @@
 """A little history on a running cluster, for the example requests to ask about."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from eth_account import Account

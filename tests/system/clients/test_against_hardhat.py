@@ -4,8 +4,6 @@ The blocks that it makes meanwhile must pass the audit.
 QUARKPARSEC_HARDHAT_SEEDS runs that many seeds instead of 6.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from functools import cache

@@ -1,7 +1,5 @@
 """A page in a real browser. Its wallet talks to the node from within the page, so the browser asks the node first."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.system.clients.toolbox import CHROMIUM, KEYS, Toolbox, chromium_needed, node_needed

@@ -1,7 +1,5 @@
 """The node's answers match its own description of them (rpc.discover) and the published schemas."""
 
-from __future__ import annotations
-
 import json
 import sys
 from typing import Any

@@ -3,8 +3,6 @@
 QUARKPARSEC_ESTIMATE_SEEDS runs that many seeds instead of 60.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 from random import Random
 

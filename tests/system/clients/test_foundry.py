@@ -1,7 +1,5 @@
 """cast, forge and anvil, with their default settings."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from typing import Final

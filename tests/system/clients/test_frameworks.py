@@ -3,8 +3,6 @@
 hardhat builds contracts, Ponder indexes events, and Alto bundles the operations of smart accounts (ERC-4337).
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -21,7 +19,7 @@ from tests.cluster.free_port import free_port
 from tests.conformance.blocks.load import Load
 from tests.patience import wait_for
 from tests.system.clients.scene import SOMEBODY, Scene
-from tests.system.clients.toolbox import KEYS, NODE, TOKEN, Toolbox, node_needed
+from tests.system.clients.toolbox import KEYS, TOKEN, Toolbox, node_needed
 from tests.system.processes.running_cluster import RunningCluster
 from tests.system.processes.wallet import unspelled
 
@@ -30,7 +28,7 @@ pytestmark = [pytest.mark.processes, node_needed]
 
 def hardhat(toolbox: Toolbox, cluster: RunningCluster | Chain, script: str, network: str) -> None:
     program = (
-        NODE,
+        "node",
         "node_modules/hardhat/dist/src/cli.js",
         "--config",
         "hardhat/hardhat.config.js",
@@ -55,7 +53,7 @@ def test_an_indexer_that_starts_late_finds_old_events_and_follows_new_ones(
     scene = Scene(cluster, KEYS[7])
     market.interleave_swaps()
     port = free_port()
-    command = [NODE, "node_modules/ponder/dist/esm/bin/ponder.js", "start", "--root", "ponder"]
+    command = ["node", "node_modules/ponder/dist/esm/bin/ponder.js", "start", "--root", "ponder"]
     command += ["--schema", "public", "--port", str(port), "--hostname", "127.0.0.1"]
     settings = {"RPC_URL": cluster.url, "TOKEN": str(TOKEN), "ADDRESS": scene.token}
     settings["SOLD"] = "0x" + market.exchanges[0].sold.hex()
@@ -89,7 +87,7 @@ def test_a_bundler_brings_the_operation_of_a_smart_account_into_a_block(
     keys = {"EXECUTOR_KEY": "0x" + KEYS[8].hex(), "UTILITY_KEY": "0x" + KEYS[9].hex()}
     settings = {"RPC_URL": cluster.url, "PRIVATE_KEY": "0x" + KEYS[0].hex(), "TOKEN": str(TOKEN)}
     port = str(free_port())
-    toolbox.command(NODE, "bundler.mjs", BUNDLER_PORT=port, **settings, **keys)
+    toolbox.command("node", "bundler.mjs", BUNDLER_PORT=port, **settings, **keys)
 
 
 def _bought(cluster: RunningCluster, market: Load, trader: str) -> int:
@@ -103,6 +101,6 @@ def _balance(port: int, holder: str, table: str = "holders") -> int:
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/{table}") as answer:
             holders: dict[str, Any] = json.load(answer)
-    except (urllib.error.URLError, ConnectionError):
+    except urllib.error.URLError, ConnectionError:
         return 0
     return int(holders.get(holder.lower(), 0))

@@ -1,7 +1,5 @@
 """The libraries that applications use. Each program in programs/ is a test suite of its own."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

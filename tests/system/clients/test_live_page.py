@@ -1,7 +1,5 @@
 """The live page in a real browser, and what its port and its token allow."""
 
-from __future__ import annotations
-
 import re
 import threading
 from collections.abc import Iterator

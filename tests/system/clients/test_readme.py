@@ -1,7 +1,5 @@
 """The snippets of the README and of the page on clients work as printed, except for the port and npm's compiler."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil
@@ -11,7 +9,7 @@ from typing import Final
 import pytest
 from eth_account import Account
 
-from tests.system.clients.toolbox import KEYS, NODE, Toolbox, node_needed, run
+from tests.system.clients.toolbox import KEYS, Toolbox, node_needed, run
 from tests.system.processes.running_cluster import ROOT, RunningCluster
 
 pytestmark = [pytest.mark.processes, node_needed]
@@ -32,7 +30,7 @@ def shell(commands: str, folder: Path, cluster: RunningCluster, toolbox: Toolbox
     """Run commands in a project that has the tools, after the exports in docs/getting-started/clients.md."""
     packages = toolbox.folder / "node_modules"
     (folder / "node_modules").symlink_to(packages)
-    tools = [(toolbox.folder / NODE).parent, *packages.glob("@foundry-rs/*-*/bin")]
+    tools = packages.glob("@foundry-rs/*-*/bin")
     environment = {
         "PATH": os.pathsep.join([*map(str, tools), os.environ["PATH"]]),
         "FOUNDRY_SOLC": str(toolbox.folder / "solc.cjs"),

@@ -1,8 +1,6 @@
 """The tutorial, and the guides to a permissioned chain and to one with members, work as printed and print what they
 show."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 

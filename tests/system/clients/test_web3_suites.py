@@ -1,7 +1,5 @@
 """web3.py's own suites for geth run against a development chain. They come with the installed package."""
 
-from __future__ import annotations
-
 import pytest
 from web3 import HTTPProvider, Web3
 from web3._utils import module_testing as suites

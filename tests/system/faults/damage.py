@@ -1,7 +1,5 @@
 """Damages a database's files, and fills its disk."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import shutil

@@ -5,8 +5,6 @@ writes nothing any more, not even its journal. A sync that is under way may stil
 count on what was acknowledged before the cut began.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil
@@ -81,7 +79,7 @@ def mounted_image(folder: Path, size_bytes: int) -> Iterator[DiskImage]:
     try:
         run("mkfs.ext4", "-q", "-F", "-b", "4096", str(disk.image))
         disk.mount()
-    except (OSError, subprocess.CalledProcessError):
+    except OSError, subprocess.CalledProcessError:
         ROOT_USER.skip()
     try:
         yield disk

@@ -1,7 +1,5 @@
 """Kills the processes of a cluster, waits for its recovery, and audits what it has stored."""
 
-from __future__ import annotations
-
 import contextlib
 from collections.abc import Sequence
 from pathlib import Path

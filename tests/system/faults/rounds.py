@@ -1,7 +1,5 @@
 """Faults one after the other, while clients read and write: what was lost, and how long each recovery took."""
 
-from __future__ import annotations
-
 import math
 import sys
 import time

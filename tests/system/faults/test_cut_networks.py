@@ -8,8 +8,6 @@ QUARKPARSEC_FAULT_ROUNDS sets the number of rounds; the default is a few. The re
 `pytest -s`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The disk of a running cluster damages or loses one shard. The others continue, and the shard can be repaired."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing

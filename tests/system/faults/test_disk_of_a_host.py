@@ -3,8 +3,6 @@
 QUARKPARSEC_FAULT_ROUNDS sets the number of power cuts; the default is one.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """The disk of a running cluster fills up. The cluster refuses new work, loses nothing, and resumes by itself."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path

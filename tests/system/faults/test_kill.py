@@ -7,8 +7,6 @@ all blocks since genesis are replayed, and give the same roots.
 QUARKPARSEC_FAULT_ROUNDS sets the number of rounds; the default is a few.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from pathlib import Path

@@ -4,8 +4,6 @@ Afterwards, a shard is either at its source or at its target, never at both and 
 move is left. Everything that `test_kill` checks holds, too.
 """
 
-from __future__ import annotations
-
 import random
 import time
 from pathlib import Path

@@ -6,8 +6,6 @@ split didn't happen, it can be requested again. Everything that `test_kill` chec
 QUARKPARSEC_FAULT_ROUNDS sets the number of rounds; the default is a few.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 import time

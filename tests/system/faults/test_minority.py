@@ -8,8 +8,6 @@ QUARKPARSEC_FAULT_ROUNDS sets the number of rounds, QUARKPARSEC_FAULT_SEED choos
 The recoveries are printed with `pytest -s`.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -6,8 +6,6 @@ end of each chain, all its blocks are replayed.
 QUARKPARSEC_POWER_CUTS sets the number of cuts; the default is one for each kind of moment.
 """
 
-from __future__ import annotations
-
 import contextlib
 import itertools
 import random

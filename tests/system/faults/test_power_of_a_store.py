@@ -1,7 +1,5 @@
 """After a power cut on a real file system, a database holds what the simulator's disk may hold, and nothing else."""
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Iterator

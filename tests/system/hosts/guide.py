@@ -4,8 +4,6 @@ Each host has a folder of its own, as if it were another machine. `scp` copies b
 this checkout. Everything else is what an operator would run.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,7 +1,5 @@
 """A cluster on three hosts, set up as docs/how-to/three-hosts.md says, with the accounts of the development chain."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from pathlib import Path
@@ -108,7 +106,7 @@ def view(host: int) -> Any:
     """What a host's gateway says about the cluster; None if it doesn't answer."""
     try:
         return JsonRpc(url(host)).request("qp_getCluster")
-    except (NoAnswer, Refused):
+    except NoAnswer, Refused:
         return None
 
 

@@ -1,7 +1,5 @@
 """The commands of docs/how-to/three-hosts.md make a cluster, add a host to it, and replace a lost one."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

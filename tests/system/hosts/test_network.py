@@ -1,7 +1,5 @@
 """A cut drops exactly the packets that it should, and nothing is left behind."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

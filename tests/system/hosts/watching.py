@@ -1,7 +1,5 @@
 """Pays at the hosts of the guide, and waits for what they say."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor

@@ -4,8 +4,6 @@ It must be started in a mount and a network namespace of its own. So no mount is
 listens on all addresses can't be reached from anywhere else. Only the standard library is imported.
 """
 
-from __future__ import annotations
-
 import fcntl
 import json
 import os

@@ -3,8 +3,6 @@
 Namespaces stand in for Docker and systemd. The node keeps this user and this environment, without any capability.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

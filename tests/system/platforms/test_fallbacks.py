@@ -1,7 +1,5 @@
 """Without its native library, each function gives the same bytes, and refuses the same inputs."""
 
-from __future__ import annotations
-
 import random
 import sys
 from collections.abc import Callable
@@ -19,7 +17,6 @@ from quarkparsec.errors import InvalidInput
 from quarkparsec.primitives import libraries
 from quarkparsec.runners.evm import precompiles
 from quarkparsec.runners.evm.precompiles import alt_bn128, alt_bn128_py_ecc, blake2f
-from tests.crypto.binding import BINDING
 from tests.runners.evm.precompiles.alt_bn128_points import INFINITY, g1, g2, twist_points, word
 
 ORDER: Final = alt_bn128_py_ecc.curve.curve_order
@@ -62,7 +59,7 @@ def slow_keccak() -> Any:
 
 @pytest.fixture(scope="module")
 def slow_secp256k1() -> Any:
-    copy = without(BINDING, secp256k1)
+    copy = without("btclib_secp256k1", secp256k1)
     assert not hasattr(copy, "lib")
     return copy
 

@@ -1,7 +1,5 @@
 """The node uses no call that only Linux has, except beside a way for other systems."""
 
-from __future__ import annotations
-
 import mmap
 import os
 import re

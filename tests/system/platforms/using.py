@@ -1,7 +1,5 @@
 """What a user does first with a running chain."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """One running cluster for all tests of a module."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

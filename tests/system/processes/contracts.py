@@ -1,7 +1,5 @@
 """Init code of test contracts, written in assembly so that no compiler is needed."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.runners.assembler import assemble, deploying

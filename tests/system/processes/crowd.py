@@ -1,7 +1,5 @@
 """Several recorders that use one cluster, and checks of everything that they recorded."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, Final, Protocol
@@ -140,7 +138,7 @@ class Crowd:
         while True:
             try:
                 return self._rpc.request_all(queries)
-            except (NoAnswer, Refused):
+            except NoAnswer, Refused:
                 if time.monotonic() > deadline:
                     raise
                 time.sleep(0.05)

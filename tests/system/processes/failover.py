@@ -1,7 +1,5 @@
 """A cluster with several masters: who leads, and what happens to that one."""
 
-from __future__ import annotations
-
 import os
 import signal
 import time
@@ -68,7 +66,7 @@ def _leader(url: str) -> str:
     """The leading master; "" if there is none, or not all shards take part yet."""
     try:
         view = JsonRpc(url).request("qp_getCluster")
-    except (NoAnswer, Refused):
+    except NoAnswer, Refused:
         return ""
     is_whole = all(shard["available"] for shard in view["shards"]) and not view["trouble"]
     return str(view["master"]) if is_whole else ""

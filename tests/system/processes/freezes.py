@@ -4,8 +4,6 @@ A node *computes* for the CPU time of one of its processes. It is *blocked* whil
 for a core, and nothing on the machine waits for a disk. Sandboxes don't count: long calls are what they are for.
 """
 
-from __future__ import annotations
-
 import os
 import threading
 import time

@@ -1,7 +1,5 @@
 """Genesis files that decide what a cluster keeps, and the first block that it still has."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A JSON-RPC client without a wallet library, for many fast requests."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping, Sequence
 from typing import Any, Final

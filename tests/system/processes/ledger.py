@@ -6,8 +6,6 @@ to a list on one shard and adds to sets on others, and `tests.serializability` c
 transactions.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """A client that subscribes over a WebSocket, and writes down what it hears."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A cluster whose processes each run the code of some folder."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path
@@ -61,7 +59,7 @@ class MixedCluster:
     def view(self) -> Any:
         try:
             return JsonRpc(self.urls[0]).request("qp_getCluster")
-        except (NoAnswer, Refused):
+        except NoAnswer, Refused:
             return {"processes": [], "shards": []}
 
     def is_running(self, releases: dict[str, str]) -> bool:

@@ -1,7 +1,5 @@
 """Addresses with shard keys, and native transactions between them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from eth_account.signers.local import LocalAccount

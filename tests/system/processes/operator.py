@@ -1,7 +1,5 @@
 """The operator of a cluster: uses its admin port, and the scripts in scripts/."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

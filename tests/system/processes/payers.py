@@ -5,8 +5,6 @@ an attack from the test's process doesn't slow them down. A node that freezes ma
 (`freezes`).
 """
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 import sys
@@ -157,7 +155,7 @@ def ask_all(rpc: JsonRpc, queries: Sequence[Query]) -> list[Any]:
     """Send requests in batches. After an error, send each as `ask` does."""
     try:
         return rpc.request_all(queries)
-    except (Refused, NoAnswer):
+    except Refused, NoAnswer:
         return [ask(rpc, method, *arguments) for method, arguments in queries]
 
 

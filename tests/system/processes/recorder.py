@@ -6,8 +6,6 @@ the two is executed. Now and then, a client sends an old transaction again, whic
 transaction has a receipt or was replaced.
 """
 
-from __future__ import annotations
-
 import random
 import threading
 import time
@@ -165,7 +163,7 @@ class Recorder(threading.Thread):
         answers = gateway.request_all(balances + words)
         money = [int(answer, 16) for answer in answers[: len(balances)]]
         lists = b"".join(bytes.fromhex(answer[2:]) for answer in answers[len(balances) :])
-        seen = [*map(read_purse, purses, money), *_lists_in(places, lists)]
+        seen = [*map(read_purse, purses, money, strict=False), *_lists_in(places, lists)]
         self._record(f"cut at {block}", start, seen)
         self.cuts.append(Cut(block, sum(money)))
 

@@ -1,7 +1,5 @@
 """Compares the stored replicas of a stopped cluster."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Final

@@ -1,7 +1,5 @@
 """Starts a cluster with the launcher, on free ports and in its own folder, and stops it."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import signal
@@ -169,7 +167,7 @@ class RunningCluster:
             raise RuntimeError((self.data_dir.parent / "launcher.log").read_text())
         try:
             view = JsonRpc(self.url).request("qp_getCluster")
-        except (NoAnswer, Refused):
+        except NoAnswer, Refused:
             return False
         return all(slave["connected"] for slave in view["slaves"])
 

@@ -1,7 +1,5 @@
 """A gateway that is started by hand, in addition to the launcher's."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

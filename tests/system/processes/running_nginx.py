@@ -1,7 +1,5 @@
 """Runs nginx with the sites of the manual."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import shutil

@@ -1,7 +1,5 @@
 """An additional slave, started the way an operator adds one to a running cluster."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

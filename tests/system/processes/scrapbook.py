@@ -1,7 +1,5 @@
 """Everything that wallets and explorers can ask about a chain up to some block, with the answers."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """What was accepted stays: through stops, kills, splits and new leaders, and without a gateway that remembers it."""
 
-from __future__ import annotations
-
 import os
 import signal
 
@@ -34,7 +32,7 @@ def stages(cluster, hashes):
     rpc = JsonRpc(cluster.url)
     try:
         found = [rpc.request("qp_getTransactionStatus", each) for each in hashes]
-    except (Refused, NoAnswer):
+    except Refused, NoAnswer:
         return set()
     return {each and each["stage"] for each in found}
 
@@ -96,6 +94,6 @@ def is_away(cluster, name):
     """None if the cluster doesn't say."""
     try:
         slaves = JsonRpc(cluster.url).request("qp_getCluster")["slaves"]
-    except (Refused, NoAnswer):
+    except Refused, NoAnswer:
         return None
     return not next(each["connected"] for each in slaves if each["name"] == name)

@@ -1,7 +1,5 @@
 """An ordinary wallet makes transfers and calls between shards without knowing about them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A host's wall clock is changed while clusters run. Blocks continue at their pace, and none is lost."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Contracts whose money, creator or partner contracts are on other shards, as a wallet sees them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

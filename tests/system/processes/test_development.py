@@ -3,8 +3,6 @@
 Its methods are tested in tests/jsonrpc/methods/development.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """An explorer finds the transactions of accounts on any shard, before and after a split."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

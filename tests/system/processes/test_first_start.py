@@ -1,7 +1,5 @@
 """A first start with one shard, any free port and a large genesis, as a terminal shows it."""
 
-from __future__ import annotations
-
 import os
 import pty
 import re

@@ -1,7 +1,5 @@
 """A chain with free gas: accounts that never had any money can send transactions."""
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Iterator

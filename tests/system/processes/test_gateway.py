@@ -1,7 +1,5 @@
 """A gateway that is started by hand serves the same chain as the launcher's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Everything that clients of two gateways did and saw on a real cluster has a serial order, exact to the wei."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

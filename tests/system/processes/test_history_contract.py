@@ -1,7 +1,5 @@
 """A chain goes from Cancun to Osaka. Contracts on every shard, and clients, see its headers and its history."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from pathlib import Path

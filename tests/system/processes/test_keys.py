@@ -1,7 +1,5 @@
 """Shard keys as networks of their own, native transactions, and scripts/send.py, on a real cluster."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

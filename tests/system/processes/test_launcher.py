@@ -1,7 +1,5 @@
 """A running cluster survives its operator's mistakes: killed processes, second starts, and attempts to clean up."""
 
-from __future__ import annotations
-
 import os
 import re
 import socket

@@ -1,7 +1,5 @@
 """The examples of Lua contracts, deployed and used with web3.py as it is."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """A chain outlives its masters, and can go from one master to three and back."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

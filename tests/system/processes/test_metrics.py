@@ -1,7 +1,5 @@
 """An operator watches a cluster with three replicas, through its metrics and its log, while its processes fail."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator
@@ -150,7 +148,9 @@ def test_a_slave_that_is_restarted_between_two_scrapes_is_named(cluster: Running
 
     before = traces(until(cluster.url, is_whole))
     cluster.kill("slave-1")
-    until(cluster.url, lambda now: is_whole(now) and all(map(gt, traces(now), before)))
+    until(
+        cluster.url, lambda now: is_whole(now) and all(map(gt, traces(now), before, strict=False))
+    )
 
 
 def test_the_slaves_are_shown_while_all_masters_hang(cluster: RunningCluster) -> None:

@@ -1,7 +1,5 @@
 """Shards move between slaves, and slaves join and leave, while wallets continue to work."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Estimates, pending calls and simulations see the block that comes next, also where the rules change."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.runners.assembler import assemble, deploying, returning

@@ -1,7 +1,5 @@
 """Every answer about an old block stays the same through splits, sweeps, a move, failovers and a restore."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, Final

@@ -1,8 +1,6 @@
 """Transactions that take as long as possible, or never end: only gas decides their results, and others hardly
 wait."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any, Final
 

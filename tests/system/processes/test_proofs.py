@@ -1,7 +1,5 @@
 """The verifier in the manual accepts a real cluster's proofs, and none from another shard."""
 
-from __future__ import annotations
-
 import re
 from itertools import product
 

@@ -1,7 +1,5 @@
 """Behind nginx, configured as docs/how-to/deploying.md shows, each user is a client of its own."""
 
-from __future__ import annotations
-
 import io
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Subscriptions and filters of a real cluster: nothing is missed or told twice, whatever happens to its processes."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

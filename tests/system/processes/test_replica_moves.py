@@ -1,7 +1,5 @@
 """Slaves with replicas are replaced while clients work, even one that is lost for good."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """Shards with three replicas: one of them may be lost at any time, and all of them stay equal."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import time

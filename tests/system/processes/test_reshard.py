@@ -1,7 +1,5 @@
 """The shards of a running cluster are doubled, and its users don't notice."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, Final
 

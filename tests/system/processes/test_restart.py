@@ -1,7 +1,5 @@
 """A stopped cluster restarts with the same chain, and refuses to start with another one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

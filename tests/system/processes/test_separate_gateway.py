@@ -44,7 +44,7 @@ def connected(url):
     """The processes that are connected, by the gateway at `url`."""
     try:
         view = JsonRpc(url).request("qp_getCluster")
-    except (NoAnswer, Refused):
+    except NoAnswer, Refused:
         return set()
     return {each["name"] for each in view["processes"] if not each["awaySince"]}
 

@@ -1,7 +1,5 @@
 """HTTP and WebSockets share a port, but each has its own namespaces and web pages."""
 
-from __future__ import annotations
-
 import orjson
 import pytest
 import requests

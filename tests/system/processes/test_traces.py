@@ -1,7 +1,5 @@
 """The traces of a block fit together in the order of its transactions, as on one EVM."""
 
-from __future__ import annotations
-
 import contextlib
 from collections import Counter
 from itertools import product

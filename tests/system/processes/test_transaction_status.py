@@ -1,7 +1,5 @@
 """The life of a transaction in a real cluster: acknowledged, waiting, committed, and found ever after."""
 
-from __future__ import annotations
-
 import json
 import time
 from contextlib import closing

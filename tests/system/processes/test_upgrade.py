@@ -5,8 +5,6 @@ The next release is a copy of this code with a higher protocol, a new field, a n
 QUARKPARSEC_UPGRADES sets how many of the nine processes are upgraded. The default is one of each kind.
 """
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

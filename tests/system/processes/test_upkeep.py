@@ -1,7 +1,5 @@
 """`status` and the metrics tell of a certificate, a key and a backup that need an operator."""
 
-from __future__ import annotations
-
 import json
 import ssl
 import time

@@ -1,7 +1,5 @@
 """web3.py and eth-account, unmodified, against a freshly started cluster."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

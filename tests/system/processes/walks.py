@@ -1,7 +1,5 @@
 """Calls that need something new in every run: walks through a spread contract, which begin anew in each block."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from tests.runners.assembler import assemble

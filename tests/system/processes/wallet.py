@@ -1,7 +1,5 @@
 """What wallet tests need: accounts on chosen shards, amounts, and words of call data."""
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any, Final
 

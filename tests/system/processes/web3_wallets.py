@@ -1,7 +1,5 @@
 """The development network's accounts, and transactions that web3.py sends for them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from eth_account import Account

@@ -1,7 +1,5 @@
 """What an operator may expect of a chain and of its cluster, after the commands so far."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """An operator's commands on one machine. Each step runs one, and compares its exit status with the model's."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from contextlib import ExitStack
@@ -226,7 +224,7 @@ class Steps:
     def _has_settled(self) -> bool:
         try:
             view = JsonRpc(self._cluster.url).request("qp_getCluster")
-        except (NoAnswer, Refused):
+        except NoAnswer, Refused:
             return False
         wanted = sorted(["leading", *["following"] * (self.shape.replicas - 1)])
         states = [

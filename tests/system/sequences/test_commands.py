@@ -1,7 +1,5 @@
 """In any order, each command does what it promises and exits with 0, or changes nothing and doesn't."""
 
-from __future__ import annotations
-
 import shutil
 from contextlib import closing
 from random import Random

@@ -1,7 +1,5 @@
 """The common start-up of the child processes of a continuous backup."""
 
-from __future__ import annotations
-
 import logging
 import os
 import sys

@@ -4,8 +4,6 @@ It is verified before it is encrypted, and is valid once the stored file was rea
 a failure, the process prints the reason, and exits with an error. The writer deletes what that leaves in the place.
 """
 
-from __future__ import annotations
-
 import hashlib
 import io
 import os
@@ -74,7 +72,7 @@ def store_full_backup(
             Recipients(recipients).encrypt_file(plain, space_checked_writer(stored, draft.parent))
             stored.seek(0)
         # typing's BinaryIO lacks the readinto that both of these files have.
-        checksum = hashlib.file_digest(stored, "sha256").hexdigest()  # type: ignore[arg-type]
+        checksum = hashlib.file_digest(stored, "sha256").hexdigest()  # type: ignore[call-overload]
         block = BlockId(header.number, layout.short_hash(header.hash))
         manifest = Manifest(
             block, header.timestamp, int(time.time()), stored.tell(), checksum, recipients

@@ -1,7 +1,5 @@
 """The options with which `restore` and `backup --verify` read a repository."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from datetime import datetime

@@ -3,8 +3,6 @@
 A day has up to 28,800 files. One after the other, at 50 ms for a request, they would take 24 minutes.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Iterator
 from concurrent.futures import Future

@@ -1,7 +1,5 @@
 """Reads a repository for `restore` and `backup --verify`: one full backup, and then the blocks up to the target."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
@@ -36,7 +34,7 @@ from quarkparsec.maintenance.backups.timelines import (
     warnings_of_further,
 )
 from quarkparsec.maintenance.backups.verification import NoKey
-from quarkparsec.primitives.progress import Step, Track
+from quarkparsec.primitives.progress import Track
 
 _say: Final = partial(click.echo, err=True)
 
@@ -95,7 +93,7 @@ class RepositoryReader:
         Returns notes for the operator. Raises QuarkparsecError.
         """
 
-        def track_checking_space(stage: str, steps: Collection[Step], /) -> Iterator[Step]:
+        def track_checking_space[Step](stage: str, steps: Collection[Step], /) -> Iterator[Step]:
             for step in track(stage, steps):
                 check_backup_reserve(folder)
                 yield step
@@ -152,7 +150,7 @@ class RepositoryReader:
             raise Corrupt(damage)
         try:
             self._plan = self._plan.without_full()
-        except (Corrupt, Rejected):
+        except Corrupt, Rejected:
             raise Corrupt(
                 f"{damage}. No earlier full backup leads to the target; --list shows what there is"
             ) from None

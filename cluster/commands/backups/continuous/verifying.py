@@ -1,7 +1,5 @@
 """`backup --verify` on a repository: runs its rehearsals in temporary folders, and prints the verdict."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from functools import partial

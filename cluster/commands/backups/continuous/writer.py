@@ -4,8 +4,6 @@ The leading master starts it. In each round, it stores the new blocks, and repor
 A second thread does the housekeeping, and starts the full backups.
 """
 
-from __future__ import annotations
-
 import asyncio
 import select
 import subprocess
@@ -49,7 +47,7 @@ from quarkparsec.maintenance.backups.timelines import KeptBlocks
 from quarkparsec.network.block_range import BlockRange
 from quarkparsec.network.range_assembly import read_range
 from quarkparsec.root.topology import Topology
-from quarkparsec.shard.queries.query import Query, Result, ShardQuery
+from quarkparsec.shard.queries.query import Query, ShardQuery
 from quarkparsec.shard.queries.table import encode_query, read_response
 from quarkparsec.wire.envelope import Message
 from quarkparsec.wire.health import BackupStatus
@@ -96,9 +94,7 @@ class ChainReader:
 
     def block_range(self, first: int, count: int, *, is_signed: bool) -> BlockRange | None:
         reader = _RangeReader(self._client, self._master, is_signed=is_signed)
-        # Before Python 3.12, `asyncio.run` would turn the whole result into text, which costs more than reading it.
-        with closing(asyncio.new_event_loop()) as loop:
-            return loop.run_until_complete(read_range(reader, first, count))
+        return asyncio.run(read_range(reader, first, count))
 
 
 class _RangeReader:
@@ -118,7 +114,7 @@ class _RangeReader:
                 raise
             return SignedRoots([], [], b"")  # the cluster can't sign, at least now
 
-    async def request_all(self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
+    async def request_all[Result](self, queries: Sequence[Query[Any, Result]]) -> Sequence[Result]:
         ends = self._client.request_master(self._master, ReadChainEnds(), ChainEnds)
         topology, results = Topology.decode(ends.topology), []
         for query in cast("Sequence[ShardQuery[Any, Result]]", queries):

@@ -1,7 +1,5 @@
 """Arguments as hardhat, foundry, ethers and viem send them: numbers in JSON or as quantities, words of any length."""
 
-from __future__ import annotations
-
 from typing import Any, Final, NamedTuple
 
 from quarkparsec.codec.json_text import read_typed_json

@@ -1,7 +1,5 @@
 """Mining on demand, the clock and snapshots of a development chain."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.block import BodyEntry

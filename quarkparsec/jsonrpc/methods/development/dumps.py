@@ -1,7 +1,5 @@
 """The whole state in anvil's format: JSON, in gzip or not."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.genesis.ethereum import head_of_dump

@@ -1,7 +1,5 @@
 """What tools ask in order to find out whether this is a development chain."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.rules import rules_in_force

@@ -1,7 +1,5 @@
 """What the user of a development chain chooses for the next block, and the prices that follow from it."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.codec.quantities import quantity

@@ -1,7 +1,5 @@
 """anvil's rollbacks and reorgs, with which authors of indexers test them (`development.reorg`)."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Awaitable, Sequence
 from typing import Final, NamedTuple

@@ -4,8 +4,6 @@ With automine, a transaction is in a block when the answer comes. If it has fail
 the reason, as hardhat's node does. One without a gas limit that would fail isn't mined, because its estimate fails.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import partial
@@ -160,7 +158,7 @@ async def estimate_after(
     try:
         with _out_of_gas_with_data():
             return await estimate_regardless_of_funds(dev_api, priced, epoch)
-    except (CallFailed, ExecutionReverted):
+    except CallFailed, ExecutionReverted:
         with suppress(Rejected):  # only a call prints what the contract tells console.log
             await dev_api.call(free, epoch, is_next=True)
         raise

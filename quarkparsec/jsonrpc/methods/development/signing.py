@@ -1,7 +1,5 @@
 """The development accounts, whose keys are public: the node signs messages with them, and impersonates others."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cache
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Changes of accounts, wherever they live. They make no block (`development.amendments`)."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.codec.rlp import scalar_bytes

@@ -1,7 +1,5 @@
 """All methods that the public port of a development chain has besides the others, or instead of them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from types import MappingProxyType
 from typing import Final

@@ -6,8 +6,6 @@ Numbers may be JSON numbers, decimal or hexadecimal text, because wallets send a
 its type is InvalidInput.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple

@@ -1,7 +1,5 @@
 """eth_*: blocks of the cluster. The answer for a missing block is null, not an error."""
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """eth_*: the chain as a whole. The node has no accounts."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.codec.quantities import data, quantity

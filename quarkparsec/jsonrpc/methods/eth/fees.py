@@ -1,7 +1,5 @@
 """eth_*: the price of gas."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """eth_fillTransaction: completes a transaction for a wallet that signs it, in one request instead of four."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.chain.envelopes import without_signature

@@ -1,7 +1,5 @@
 """eth_*: filters, which a client polls for what is new. `pubsub/filters.py` says where they are kept."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import orjson

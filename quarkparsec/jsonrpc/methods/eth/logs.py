@@ -1,7 +1,5 @@
 """eth_getLogs: the logs of a block or of a range of blocks, in the order of the cluster's blocks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any, Final
 

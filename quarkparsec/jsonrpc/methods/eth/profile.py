@@ -5,8 +5,6 @@ Ethereum's early forks (EIP-2124), and a scheduled fork has no real time yet (EI
 changes of rules aren't forks.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Sequence
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """What failed transactions have reverted with, for the `revertReason` of their receipts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 

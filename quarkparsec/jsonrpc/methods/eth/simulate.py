@@ -1,7 +1,5 @@
 """eth_simulateV1: run calls that build on each other, in blocks that nobody commits."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.jsonrpc.arguments.argument import Argument

@@ -1,7 +1,5 @@
 """eth_*: accounts, code and storage, in the state after a block."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any, Final
 

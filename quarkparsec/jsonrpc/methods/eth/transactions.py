@@ -1,7 +1,5 @@
 """eth_*: send a transaction, and look up transactions and their receipts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """EXTCODESIZE and EXTCODEHASH. The contract rule decides what they see."""
 
-from __future__ import annotations
-
 from quarkparsec.runners.evm.contract_rule import visible_code, visible_code_hash
 from quarkparsec.runners.evm.frame import Frame
 from quarkparsec.runners.evm.instructions.calls import charge_access, recipient_of

@@ -1,7 +1,5 @@
 """CALLDATACOPY, CODECOPY, EXTCODECOPY, RETURNDATACOPY and MCOPY: instructions that copy many bytes to memory."""
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.runners.evm.call_data import CallData

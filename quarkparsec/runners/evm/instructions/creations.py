@@ -3,8 +3,6 @@
 A new contract gets the shard key of the transaction's frames, or its home key (Journal.create_contract).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.chain.creation import create2_address, create2_preimage, create_address

@@ -1,7 +1,5 @@
 """The instructions that run most often, written for speed. The interpreter has checked the stack's bounds."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Instructions that few contracts run often: signed and modular arithmetic, single bytes, and the surroundings."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Final
 

@@ -3,8 +3,6 @@
 Gas: EIP-2929 (cold and warm slots), EIP-2200 with EIP-3529's refunds, EIP-1153 (transient storage).
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.runners.evm.faults import OutOfGas, WriteProtection

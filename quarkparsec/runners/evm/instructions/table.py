@@ -3,8 +3,6 @@
 Nothing here comes from py-evm, whose tables other packages in the same process change. Tests compare the two.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Final
 

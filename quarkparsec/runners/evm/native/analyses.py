@@ -3,8 +3,6 @@
 The machine reads a code in Python's own `bytes`, which never move and always have a zero behind them: a STOP.
 """
 
-from __future__ import annotations
-
 import ctypes
 from collections.abc import Callable
 from typing import Final, NamedTuple

@@ -6,8 +6,6 @@ asks for more than words, codes, precompiled contracts, block hashes and the bal
 call, and the batch ends before it.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.buffers import Buffer

@@ -1,7 +1,5 @@
 """Compiles and loads the machine. Importing this raises ImportError or OSError where LLVM can't be used."""
 
-from __future__ import annotations
-
 import ctypes
 from typing import Any
 

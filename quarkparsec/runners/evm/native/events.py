@@ -4,8 +4,6 @@ The events are the host's undo log, too. An event that is undone stays, because 
 has tried.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.buffers import Buffer

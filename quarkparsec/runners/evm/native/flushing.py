@@ -10,8 +10,6 @@ Emptying costs nothing, and a miss little more than the instruction would withou
 loops that provoke both.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from msgspec import msgpack

@@ -1,7 +1,5 @@
 """Runs the frames that Python has made in a host (`host`), and gives each running transaction a host of its own."""
 
-from __future__ import annotations
-
 import ctypes
 import mmap
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ Whatever the host doesn't do is the plain interpreter's own instruction, on a fr
 Creations and other machines run through Python, and may come back to the host with a new frame on top of the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from struct import Struct
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """What is too long to stand in the machine's loop: division, powers, and the search for jump destinations."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 from quarkparsec.kernels.writer import Function, Value, Variable

@@ -4,8 +4,6 @@ Rows are found by *multiply-shift hashing* (Dietzfelbinger, 1996) with secret fa
 chooses, they share a bucket once in 2^15 times, so a lookup visits hardly more than one row.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.buffers import number_in

@@ -5,8 +5,6 @@ still have done the same. That is the least of: its gas at the end, its gas abov
 each call its gas above the least of which 63/64 cover what the callee has needed.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from quarkparsec.kernels.subset import Array, array, entry

@@ -7,8 +7,6 @@ A word that the state lacks is guessed: it gets the last true word that the same
 from an unknown holder finds enough tokens, and goes on to name the payee's slot, too.
 """
 
-from __future__ import annotations
-
 from typing import Final, Protocol
 
 from msgspec import Struct, msgpack

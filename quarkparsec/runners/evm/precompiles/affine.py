@@ -7,8 +7,6 @@ The caller has checked that the points are on the curve. That has no point (0, 0
 order is odd, so no other point has y = 0.
 """
 
-from __future__ import annotations
-
 from gmpy2 import invert, mpz
 
 Point = tuple[mpz, ...]

@@ -8,8 +8,6 @@ Both check the coordinates, curve and order of G2 points. G1 points are checked 
 but mcl would still check the point's order.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from gmpy2 import mpz

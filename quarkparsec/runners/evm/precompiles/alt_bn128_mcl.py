@@ -4,8 +4,6 @@ Points are encoded as in EIP-196 and 197. The caller has checked those of G1. Th
 another curve, so its C functions are called directly, with little-endian numbers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from ctypes import (
     CFUNCTYPE,

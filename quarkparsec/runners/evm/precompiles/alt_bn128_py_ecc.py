@@ -3,8 +3,6 @@
 Points are encoded as in EIP-196 and 197. The caller has checked those of G1.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """BLAKE2F at 0x09: the compression function of BLAKE2b (EIP-152), by blake2b-py, or in Python by py-evm."""
 
-from __future__ import annotations
-
 from struct import unpack
 from typing import Final
 

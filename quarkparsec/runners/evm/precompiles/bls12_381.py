@@ -5,10 +5,8 @@ point at infinity is all zeros. Additions accept any point of the curve. The oth
 the correct subgroup.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Final, TypeVar
+from typing import Final
 
 from gmpy2 import mpz
 from py_arkworks_bls12381 import GT, G1Point, G2Point, Scalar
@@ -63,8 +61,6 @@ _G2_DISCOUNTS: Final = (
     537, 537, 536, 535, 535, 534, 533, 532, 532, 531, 530, 530, 529, 528, 528, 527, 526, 526,
     525, 524, 524,
 )  # fmt: skip
-
-_Point = TypeVar("_Point", G1Point, G2Point)
 
 
 # --- prices
@@ -199,7 +195,7 @@ def _g2(data: bytes) -> G2Point:
     return _read(G2Point.from_xy_bytes_be, _native(data, 4)) if any(data) else G2Point.identity()
 
 
-def _read(read: Callable[[bytes], _Point], native: bytes) -> _Point:
+def _read[Point: (G1Point, G2Point)](read: Callable[[bytes], Point], native: bytes) -> Point:
     try:
         return read(native)
     except ValueError as error:

@@ -3,8 +3,6 @@
 Unlike in a transaction's signature, s may be high. An invalid signature isn't an error: the output is empty.
 """
 
-from __future__ import annotations
-
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.crypto.secp256k1 import recover_public_key
 from quarkparsec.crypto.signatures import CURVE_ORDER

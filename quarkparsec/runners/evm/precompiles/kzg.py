@@ -5,8 +5,6 @@ secret of the trusted setup. In this form, nothing is multiplied in G2, which is
 the setup, s·G2. So there is no setup file to load, which takes the usual library seconds.
 """
 
-from __future__ import annotations
-
 import hashlib
 from typing import Final
 

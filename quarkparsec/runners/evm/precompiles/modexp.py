@@ -4,8 +4,6 @@ Each number has at most 1,024 bytes (EIP-7823). Longer ones aren't in use, and t
 call: with all the gas of a block, it takes a tenth of a second.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from gmpy2 import context, powmod

@@ -4,8 +4,6 @@ The call never fails: any invalid input has an empty output. OpenSSL checks that
 key is a point of the curve, with coordinates below the field's modulus.
 """
 
-from __future__ import annotations
-
 from typing import Final
 
 from cryptography.exceptions import InvalidSignature
@@ -30,6 +28,6 @@ def run(data: CallData) -> bytes:
     try:
         key = EllipticCurvePublicKey.from_encoded_point(SECP256R1(), _UNCOMPRESSED + data[96:160])
         key.verify(encode_dss_signature(r, s), data[:32], _OF_A_HASH)
-    except (InvalidSignature, ValueError):
+    except InvalidSignature, ValueError:
         return b""
     return _VALID

@@ -1,7 +1,5 @@
 """The precompiled contracts of each fork, by address."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Callable, Mapping
 from typing import Final

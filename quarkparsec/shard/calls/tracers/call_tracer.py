@@ -3,8 +3,6 @@
 Calls can be nested more deeply than orjson can encode, so each call is encoded separately.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import orjson

@@ -1,7 +1,5 @@
 """Collects the calls of an execution as a tree, which several tracers render in their own formats."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 

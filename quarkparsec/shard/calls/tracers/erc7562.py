@@ -7,8 +7,6 @@ A contract in Lua can read the block without an opcode. So that no bundler consi
 INVALID, which is what its code would be on Ethereum.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence, Sized
 from dataclasses import dataclass, field

@@ -4,8 +4,6 @@ Each call has its path in the tree (`traceAddress`). Calls of precompiles are om
 transfer value.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """The names of the EVM's instructions, as geth writes them (core/vm/opcodes.go)."""
 
-from __future__ import annotations
-
 from typing import Final
 
 _BLOCKS: Final = {

@@ -1,7 +1,5 @@
 """Tracers for the ots_* methods of the explorer Otterscan."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any, Final
 

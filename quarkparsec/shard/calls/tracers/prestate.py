@@ -7,8 +7,6 @@ A diff shows the coinbase as if each transaction paid its tip at once (`tracing.
 row credits that the block adds in other shards.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final, NamedTuple
 

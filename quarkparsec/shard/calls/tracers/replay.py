@@ -1,7 +1,5 @@
 """trace_replayTransaction: a composite of up to three tracers, which observe the same run."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, Final
 

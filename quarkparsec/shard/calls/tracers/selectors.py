@@ -1,7 +1,5 @@
 """4byteTracer: counts calls by their function selector and the size of their arguments."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any, Final
 

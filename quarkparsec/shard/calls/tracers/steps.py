@@ -9,8 +9,6 @@ A step has an `error` only if it failed for lack of gas or because of the stack,
 runs. Other errors appear in the result of the call.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import Any, Final, NamedTuple
 

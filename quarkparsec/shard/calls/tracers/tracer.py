@@ -1,9 +1,7 @@
 """The base class of all tracers, their size limit, and their view of the state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
-from typing import Any, Final, NamedTuple, Protocol, TypeVar
+from typing import Any, Final, NamedTuple, Protocol
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.codec.json_text import to_json
@@ -19,8 +17,6 @@ from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import Address, Epoch, Hash32, Recipient, Slot
 from quarkparsec.wire.traces import TraceOptions
-
-_Value = TypeVar("_Value")
 
 
 class Traced(NamedTuple):
@@ -174,7 +170,7 @@ class TracedState:
     def word(self, recipient: Recipient, slot: Slot) -> int | None:
         return self._read_if_available(lambda: self.journal.storage(recipient, slot))
 
-    def _read_if_available(self, read: Callable[[], _Value]) -> _Value | None:
+    def _read_if_available[Value](self, read: Callable[[], Value]) -> Value | None:
         """Return `read()`, or None if that needs a remote entry which hasn't been borrowed."""
         # A reconnaissance run would put a placeholder into the journal, and be marked as incomplete.
         missing = self.working.borrowed.missing

@@ -9,8 +9,6 @@ Calls can be nested more deeply than a JSON encoder allows. So the text is writt
 Contracts in other languages have no instructions, so the calls that they make don't appear here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final

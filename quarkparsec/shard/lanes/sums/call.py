@@ -1,7 +1,5 @@
 """A call in a leg of sums: its prediction, its runs so far, and its fate."""
 
-from __future__ import annotations
-
 from msgspec import Struct
 
 from quarkparsec.chain.transaction import Transaction

@@ -1,7 +1,5 @@
 """What the predictor learns from the runs of a leg: new patterns, and which of the known ones are reliable."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from typing import Final

@@ -5,8 +5,6 @@ A *leg* is the calls that one shard executes, and its *sums* are what they add t
 that stores a key.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Sequence
 from typing import Final

@@ -5,8 +5,6 @@ batch can cost time, but never changes a result. A wasted run costs more than a 
 batch is half as long as the series of calls before it that have all needed a run.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from itertools import islice, tee
 from math import inf

@@ -4,8 +4,6 @@ Calls of a layout without a pattern wait until one of them has run without guess
 group without a reliable pattern wait for the group's words, which another leg may have changed.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Sequence
 from typing import Final

@@ -4,8 +4,6 @@ shards that execute them), and applies their outcomes.
 The calls stay among the worklist's deferred transactions. So those that no leg has executed can take tickets.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import chain, takewhile

@@ -20,8 +20,6 @@ Each submitting shard gets the lane's time budget, counted from the arrival of i
 shard itself counts from the lane's beginning, so that calls which move here late don't make the lane longer.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Sequence
 from dataclasses import dataclass, field

@@ -19,8 +19,6 @@ until it ends. It ends before anything else happens in this shard, and after eac
 In the lane's serial order, a transaction comes after everything that any of its participants has committed before.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from enum import Enum, auto
 from itertools import chain

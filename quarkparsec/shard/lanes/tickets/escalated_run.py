@@ -13,8 +13,6 @@ All shards wait for an escalation, so it is short. Only its first transaction ge
 of fetches and of scouting runs, which are the same on any host.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Container, Mapping, Sequence, Set
 from typing import Final

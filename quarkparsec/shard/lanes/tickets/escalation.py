@@ -16,8 +16,6 @@ reads ends after several escalations. Only a transaction that needs something ne
 `submitter` drops it.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any, Final

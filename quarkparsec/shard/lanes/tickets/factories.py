@@ -5,8 +5,6 @@ by a reconnaissance run. Most addresses also follow from the call and the factor
 Those replace the runs from the moment that they have been right about one, and until a call misses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, NamedTuple

@@ -1,8 +1,6 @@
 """The loan of a lock `escalation`. All shards are locked, so it can fetch whatever a run asks for, when it
 asks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Set
 from typing import Final
 

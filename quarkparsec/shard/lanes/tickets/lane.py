@@ -7,8 +7,6 @@ The lane has ended here when all submissions are answered. The shard still execu
 the next lane opens.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterable
 from typing import Any, Final

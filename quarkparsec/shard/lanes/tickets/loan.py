@@ -5,8 +5,6 @@ the loan whatever they touch, and the block records that, so a replay needs noth
 has changed goes back into the loan for the next leg, and with the commit to the shards that lent it.
 """
 
-from __future__ import annotations
-
 from collections import ChainMap, defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass

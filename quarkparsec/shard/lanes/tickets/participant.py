@@ -7,8 +7,6 @@ Every ticket also takes a shared lock on the whole shard: an *intention lock*. S
 excludes all other tickets by locking that one key for writing. Then it can fetch copies of anything.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from operator import attrgetter

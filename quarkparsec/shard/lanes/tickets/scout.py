@@ -8,8 +8,6 @@ right (`factories`).
 All of this only chooses locks. If the scout is wrong, the real run misses like any other.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Final
@@ -195,7 +193,7 @@ class _ScratchJournal(Journal):
         self.add_balance(call.sender, call.gas_limit * call.max_fee_per_gas + call.value)
         try:
             outcome = dispatch.load_evm()(self, call, context, gas_terms(call, context), trial)
-        except (Rejected, ExecutionFault, InvariantBroken):
+        except Rejected, ExecutionFault, InvariantBroken:
             return ()  # the guesses may be the cause; if not, the real run deals with it
         finally:
             self._draft.journal.faults.extend(self.faults)

@@ -15,8 +15,6 @@ Neither tips nor the shuffle count for a transaction that wants an escalation or
 first. The pool's fair queue orders those instead (`txpool.ranking`).
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """A submitted transaction in the shard that executes it: what its runs have found, and what has become of it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Final
 

@@ -7,8 +7,6 @@ its slowed clock.
 Only the standard library and uvloop may be imported here.
 """
 
-from __future__ import annotations
-
 import contextlib
 import mmap
 import os

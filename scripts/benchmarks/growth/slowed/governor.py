@@ -5,8 +5,6 @@ one interpreter lock. Its other threads, such as the one in which LevelDB compac
 with enough cores, they run beside the first.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import signal
@@ -117,7 +115,7 @@ def _thread_s(schedstat: Path) -> float:
     """Return a thread's CPU time. It is 0 if the thread has ended, or if Linux doesn't keep such statistics."""
     try:
         return int(schedstat.read_bytes().split()[0]) / 1e9
-    except (OSError, IndexError):
+    except OSError, IndexError:
         return 0.0
 
 

@@ -1,7 +1,5 @@
 """Prepares a copy of the node's code for slowed time, and begins that time."""
 
-from __future__ import annotations
-
 import math
 import os
 import shlex

@@ -1,10 +1,7 @@
 """Runs the audit command, and changes the databases that it reads."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 
 from click.testing import Result
 
@@ -16,14 +13,12 @@ from quarkparsec.state.tables import ACCOUNT
 from quarkparsec.types import Wei
 from tests.command import runner_with_stderr
 
-Response = TypeVar("Response")
-
 
 def audit(data_dir: Path, *flags: str) -> Result:
     return runner_with_stderr().invoke(main, ["--data-dir", str(data_dir), *flags])
 
 
-def with_store(path: Path, change: Callable[[LevelDBStore], Response]) -> Response:
+def with_store[Response](path: Path, change: Callable[[LevelDBStore], Response]) -> Response:
     store = LevelDBStore(path)
     answer = change(store)
     store.close()

@@ -1,7 +1,5 @@
 """The audit command on a real cluster: running, stopped, and with changed databases."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

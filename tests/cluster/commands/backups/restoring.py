@@ -1,7 +1,5 @@
 """Runs the commands for backups, and reads the files that they write."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

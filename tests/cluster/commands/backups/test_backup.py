@@ -1,7 +1,5 @@
 """A busy cluster is backed up and restored elsewhere. Then careless operators and forgers get that backup."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """The file of a backup gives back what was written, or says that it can't."""
 
-from __future__ import annotations
-
 import hashlib
 import os
 import tracemalloc

@@ -4,8 +4,6 @@ It tracks balances and nonces, makes a block whenever its head is requested, and
 contract lives on its creator's shard once it is in a block; until then its location is unknown.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """The load generator puts every account on its home shard."""
 
-from __future__ import annotations
-
 import random
 
 import pytest

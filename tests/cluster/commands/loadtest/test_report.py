@@ -1,7 +1,5 @@
 """Percentiles use the nearest rank."""
 
-from __future__ import annotations
-
 from cluster.commands.loadtest.report import Latency, measure_latency
 
 

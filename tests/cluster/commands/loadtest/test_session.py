@@ -1,7 +1,5 @@
 """Whole load tests with a small chain over real HTTP."""
 
-from __future__ import annotations
-
 import asyncio
 from unittest.mock import AsyncMock
 

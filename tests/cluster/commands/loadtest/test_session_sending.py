@@ -1,7 +1,5 @@
 """Transactions are sent in nonce order, and none is sent behind a gap."""
 
-from __future__ import annotations
-
 from collections import deque
 
 from hypothesis import given

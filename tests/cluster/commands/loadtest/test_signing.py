@@ -1,7 +1,5 @@
 """Wallets sign like eth-account, and nodes recover the signer."""
 
-from __future__ import annotations
-
 from itertools import islice
 
 import pytest

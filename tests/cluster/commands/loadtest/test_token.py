@@ -1,7 +1,5 @@
 """The token's calls follow its ABI."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

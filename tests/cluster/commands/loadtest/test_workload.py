@@ -1,7 +1,5 @@
 """Shares are exact over any hundred transactions, and senders start at different points."""
 
-from __future__ import annotations
-
 import random
 
 from hypothesis import given

@@ -1,7 +1,5 @@
 """Fee caps leave room for a rising base fee, as far as the balance allows."""
 
-from __future__ import annotations
-
 import pytest
 
 from cluster.commands.loadtest.workload import CAP_OVER_BASE_FEE, TIP, Fees, choose_fees

@@ -1,7 +1,5 @@
 """Without a running cluster, an operator's command explains that in a sentence and exits with status 1."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

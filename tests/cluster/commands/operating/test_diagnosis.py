@@ -1,7 +1,5 @@
 """An operator reads in plain words what is wrong, and what to do."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest

@@ -1,7 +1,5 @@
 """The lines of `status` about the busiest contracts."""
 
-from __future__ import annotations
-
 import pytest
 from rich.console import Console, Group
 

@@ -1,7 +1,5 @@
 """The arguments of the command that sends a transaction."""
 
-from __future__ import annotations
-
 import click
 import pytest
 

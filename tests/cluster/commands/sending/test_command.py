@@ -1,7 +1,5 @@
 """`send` exits with 0 once its transaction has succeeded, whatever else the node refuses."""
 
-from __future__ import annotations
-
 import pytest
 from click.testing import CliRunner
 

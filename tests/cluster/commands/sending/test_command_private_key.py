@@ -1,7 +1,5 @@
 """The sources of a private key."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

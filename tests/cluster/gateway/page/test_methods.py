@@ -1,7 +1,5 @@
 """Strangers can neither put other sources on the shelf nor fill the disk. solc's own files are tried in Chromium."""
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Only the page of a chain for play, on its own machine, can split it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """An HTTP server that echoes, and clients that talk to it."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine
 from contextlib import asynccontextmanager

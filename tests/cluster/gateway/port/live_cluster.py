@@ -1,7 +1,5 @@
 """A stub of a node behind a real port, with WebSockets."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Coroutine, Mapping, Sequence
 from contextlib import asynccontextmanager

@@ -1,7 +1,5 @@
 """An outbox whose client hasn't read what was written."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import cast
 

@@ -1,7 +1,5 @@
 """The admin port reads its secret strictly, and accepts no request without a token."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """HTTP's finer points over a real socket: Expect, half-close, required headers, and connections of proxies."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import re

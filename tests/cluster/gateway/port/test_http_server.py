@@ -1,7 +1,5 @@
 """One port over a real socket: bodies, deadlines, budgets, and the guard."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import json

@@ -1,7 +1,5 @@
 """A port that stops finishes what it has begun, but doesn't wait for ever."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """The sending side of a WebSocket, with a client that reads when the test says so."""
 
-from __future__ import annotations
-
 import asyncio
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A streamed answer reaches its client whole, is made only as the client reads, and never seems whole if it broke."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator
 from random import Random

@@ -1,7 +1,5 @@
 """Notifications over real WebSockets: each event once, in order, after the answer to the subscription."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
 from contextlib import closing

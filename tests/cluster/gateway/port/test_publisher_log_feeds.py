@@ -1,7 +1,5 @@
 """Each client gets its logs at its own speed."""
 
-from __future__ import annotations
-
 import asyncio
 
 import pytest

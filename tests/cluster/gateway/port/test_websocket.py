@@ -1,7 +1,5 @@
 """JSON-RPC over a real WebSocket."""
 
-from __future__ import annotations
-
 import asyncio
 import contextlib
 from collections.abc import Callable, Coroutine

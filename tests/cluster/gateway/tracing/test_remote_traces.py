@@ -1,7 +1,5 @@
 """Committed transactions run again where they ran, and have the same results, whatever shards they involve."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A shard's block runs again once for all receipts, and a receipt neither waits long nor fails for it."""
 
-from __future__ import annotations
-
 import asyncio
 from types import SimpleNamespace
 

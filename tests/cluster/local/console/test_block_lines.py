@@ -1,7 +1,5 @@
 """The launcher prints a line for each block with transactions, but never floods the console."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

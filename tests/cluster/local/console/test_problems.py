@@ -1,7 +1,5 @@
 """The console reports each problem once, and again when it is over."""
 
-from __future__ import annotations
-
 import asyncio
 import shlex
 from io import StringIO

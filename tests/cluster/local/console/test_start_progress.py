@@ -1,7 +1,5 @@
 """A start times out only once it makes no progress. Without a terminal, it prints a line now and then."""
 
-from __future__ import annotations
-
 import io
 from collections.abc import Iterable
 from typing import Any

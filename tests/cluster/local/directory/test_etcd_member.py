@@ -1,7 +1,5 @@
 """Members of etcd for one machine: what happens if etcd or the member is missing."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

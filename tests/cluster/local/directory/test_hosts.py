@@ -1,7 +1,5 @@
 """A cluster on several hosts has a master, a slave and a gateway on each, and every host runs its own."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

@@ -1,7 +1,5 @@
 """A data directory is created once and then resumed. It is never used for another chain."""
 
-from __future__ import annotations
-
 import json
 import os
 from itertools import product

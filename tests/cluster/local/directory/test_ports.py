@@ -1,7 +1,5 @@
 """A start reserves its ports first. If one is taken, the error says which one and what to do."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from pathlib import Path

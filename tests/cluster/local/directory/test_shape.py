@@ -1,7 +1,5 @@
 """A cluster on one machine has as many masters as replicas, and every process has ports of its own."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

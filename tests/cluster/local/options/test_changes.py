@@ -1,7 +1,5 @@
 """Who may use the JSON-RPC servers is an option, and is kept."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The flags for limits, and how cluster.json keeps them."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

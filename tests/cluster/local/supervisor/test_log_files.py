@@ -1,7 +1,5 @@
 """The launcher prints the important lines of its processes, and keeps their files small."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

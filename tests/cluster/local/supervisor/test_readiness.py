@@ -1,7 +1,5 @@
 """A cluster is ready when its own admin port, every slave and every shard respond."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """The watchdog restarts children that end, reports why they ended, and stops them all at the end."""
 
-from __future__ import annotations
-
 import asyncio
 import io
 import os

@@ -1,7 +1,5 @@
 """The client of etcd finds a member that works, and says clearly when there is none."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """Only the leading master writes the log, and writes each entry once."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """One master leads at a time, and knows when that is over before anybody else can lead."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import closing, suppress
 from types import SimpleNamespace

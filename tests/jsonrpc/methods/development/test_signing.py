@@ -1,7 +1,5 @@
 """The node signs for the development accounts, and impersonates others. eth-account recovers the signers."""
 
-from __future__ import annotations
-
 from typing import Any, Final
 
 import pytest

@@ -1,7 +1,5 @@
 """eth_*: blocks."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.jsonrpc.history import HASHES

@@ -1,7 +1,5 @@
 """eth_call and eth_estimateGas."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

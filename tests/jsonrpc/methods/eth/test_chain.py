@@ -1,7 +1,5 @@
 """eth_*: the chain as a whole."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.wire.network import NetworkStatus

@@ -1,7 +1,5 @@
 """eth_*: the price of gas."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.fees import TIP_MIN

@@ -1,7 +1,5 @@
 """eth_fillTransaction."""
 
-from __future__ import annotations
-
 import pytest
 import rlp
 

@@ -1,7 +1,5 @@
 """Filters: each event is returned once, whatever happens between two polls."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.jsonrpc.limits import FILTER_BLOCKS_MAX

@@ -1,7 +1,5 @@
 """eth_getLogs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.jsonrpc import execution_apis

@@ -1,7 +1,5 @@
 """eth_config and eth_capabilities."""
 
-from __future__ import annotations
-
 import zlib
 
 from quarkparsec.chain.rules import RuleChange

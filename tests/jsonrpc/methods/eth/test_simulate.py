@@ -1,7 +1,5 @@
 """eth_simulateV1: how its answer looks."""
 
-from __future__ import annotations
-
 from tests.jsonrpc.accounts import ALICE, BOB, CHAIN_ID, READ_GAS, REFUSER, TOKEN, text, words
 from tests.jsonrpc.headers import GWEI
 

@@ -1,7 +1,5 @@
 """eth_*: accounts, code and storage."""
 
-from __future__ import annotations
-
 from unittest.mock import AsyncMock
 
 import pytest

@@ -1,7 +1,5 @@
 """eth_*: transactions and their receipts."""
 
-from __future__ import annotations
-
 from unittest.mock import AsyncMock
 
 import pytest

@@ -1,7 +1,5 @@
 """Points of alt_bn128, encoded for its precompiled contracts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from py_ecc import optimized_bn128 as reference

@@ -1,7 +1,5 @@
 """Points of BLS12-381, encoded for its precompiled contracts."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from py_ecc import optimized_bls12_381 as reference

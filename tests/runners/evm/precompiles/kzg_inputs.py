@@ -1,7 +1,5 @@
 """Inputs for the precompiled contract that checks KZG proofs."""
 
-from __future__ import annotations
-
 import hashlib
 from functools import cache
 from importlib.resources import files

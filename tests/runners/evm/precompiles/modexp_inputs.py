@@ -1,7 +1,5 @@
 """Inputs for the precompiled contract MODEXP."""
 
-from __future__ import annotations
-
 
 def encode(base: bytes, exponent: bytes, modulus: bytes) -> bytes:
     sizes = b"".join(len(part).to_bytes(32, "big") for part in (base, exponent, modulus))

@@ -1,7 +1,5 @@
 """Valid and invalid signatures for the precompiled contract P256VERIFY."""
 
-from __future__ import annotations
-
 from cryptography.hazmat.primitives.asymmetric.ec import SECP256R1, derive_private_key
 
 ORDER = 0xFFFFFFFF00000000FFFFFFFFFFFFFFFFBCE6FAADA7179E84F3B9CAC2FC632551

@@ -1,7 +1,5 @@
 """Compares our curve with py_ecc's."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st

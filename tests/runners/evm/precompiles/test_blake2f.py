@@ -1,7 +1,5 @@
 """Compares the compression function with hashlib's BLAKE2b."""
 
-from __future__ import annotations
-
 import hashlib
 
 import pytest

@@ -1,7 +1,5 @@
 """Compares the native library under the rules of EIP-2537 with py-evm's pure Python."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """ECRECOVER returns the signer, or nothing."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.crypto.keccak import keccak

@@ -1,7 +1,5 @@
 """Our check needs only one point of the trusted setup. It is compared with a library that loads all of it."""
 
-from __future__ import annotations
-
 import ckzg
 import pytest
 

@@ -1,7 +1,5 @@
 """Edge cases of MODEXP. The state tests cover ordinary ones."""
 
-from __future__ import annotations
-
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

@@ -1,7 +1,5 @@
 """P256VERIFY accepts valid signatures, and answers everything else with nothing."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.runners.evm.precompiles import p256verify

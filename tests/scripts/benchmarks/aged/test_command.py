@@ -1,7 +1,5 @@
 """The benchmark of an aged chain asks for every read, and its chains are ordinary ones."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from functools import cache

@@ -1,7 +1,5 @@
 """The loops run the intended instructions, and cover all of them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The programs do what their names say, and cover the library."""
 
-from __future__ import annotations
-
 import pytest
 from benchmarks.gas.loops import STOPS, Loop
 from benchmarks.gas.programs import programs

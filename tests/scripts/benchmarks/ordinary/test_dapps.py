@@ -1,7 +1,5 @@
 """One account deploys each dapp with the defaults, its calls succeed, and its payees repeat."""
 
-from __future__ import annotations
-
 import shutil
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """The ordinary loads keep their shares, and nobody sends twice too early."""
 
-from __future__ import annotations
-
 import shutil
 from collections import Counter
 

@@ -1,7 +1,5 @@
 """The bytes and the synced writes of a process are counted."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

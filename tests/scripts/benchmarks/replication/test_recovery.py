@@ -1,7 +1,5 @@
 """Each round loses the processes that matter, and begins when the cluster is whole."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import deepcopy
 from typing import Any, Final

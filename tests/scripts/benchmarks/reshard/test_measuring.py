@@ -1,7 +1,5 @@
 """The disk space of databases."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

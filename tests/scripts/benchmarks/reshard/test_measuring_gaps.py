@@ -1,7 +1,5 @@
 """The times of root blocks show how much a split delays them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import accumulate
 

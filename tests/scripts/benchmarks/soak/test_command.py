@@ -1,7 +1,5 @@
 """A soak run commits all that it sends, across a split, and tells what grows from what is flat."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

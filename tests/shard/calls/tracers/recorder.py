@@ -1,7 +1,5 @@
 """Records how anvil traces some transactions (`scenes`)."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -6,8 +6,6 @@ it again, install anvil and run
     python -m tests.shard.calls.tracers.recorder PATH_TO_ANVIL
 """
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """What tracers make of the same calls."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.wire.traces import CallFilter, TraceOptions

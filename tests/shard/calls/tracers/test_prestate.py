@@ -1,7 +1,5 @@
 """What is special about the accounts before and after a transaction."""
 
-from __future__ import annotations
-
 from quarkparsec.runners.trial import ABANDONED_RUNS_MAX, Trial
 from quarkparsec.wire.traces import TraceOptions
 from tests.shard.calls.tracers.scenes import SENDER, WEALTH, RecordedScene, recorded

@@ -1,7 +1,5 @@
 """A replay agrees with what another client has recorded for geth's tracers."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.wire.traces import REPLAY_PARTS, TraceOptions

@@ -1,7 +1,5 @@
 """What is special about steps."""
 
-from __future__ import annotations
-
 import tracemalloc
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The tracers show what other clients show."""
 
-from __future__ import annotations
-
 from copy import deepcopy
 from typing import Any, Final
 

@@ -1,7 +1,5 @@
 """One shard that decides about tickets. The test plays the other shards."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, EMPTY_TRIE_ROOT

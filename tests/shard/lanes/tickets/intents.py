@@ -1,7 +1,5 @@
 """Random transactions and networks for properties of the lane of tickets."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Final
 

@@ -1,7 +1,5 @@
 """Contracts, senders and rounds of lanes that tests of tickets share."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from itertools import pairwise
 from typing import Any, Final

@@ -1,7 +1,5 @@
 """Batches on real states: transactions share a loan, each has its own result, and messages and runs are few."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from random import Random

@@ -3,8 +3,6 @@
 The test plays the other shards, which submit, lend and hold locks.
 """
 
-from __future__ import annotations
-
 from typing import Any
 from unittest.mock import patch
 

@@ -1,7 +1,5 @@
 """How a turn fetches: reads that don't depend on each other take one round trip, and long walks get pages."""
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.creation import create_address

@@ -1,7 +1,5 @@
 """Lock escalation on real states: what no batch can finish gets the result of one plain EVM, or is dropped unpaid."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from random import Random
 

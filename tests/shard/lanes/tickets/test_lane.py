@@ -1,7 +1,5 @@
 """Lane 2 on real states: transactions that need several shards."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

@@ -1,7 +1,5 @@
 """Lane 2 on real states: contracts use accounts and contracts of other shards, and can't tell where those live."""
 
-from __future__ import annotations
-
 from random import Random
 
 import pytest

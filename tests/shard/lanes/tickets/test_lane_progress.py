@@ -1,7 +1,5 @@
 """Lane 2 on real states: a call that succeeds on one plain EVM succeeds here, too. It never stalls."""
 
-from __future__ import annotations
-
 from typing import Final
 
 import pytest

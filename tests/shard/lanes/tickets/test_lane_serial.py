@@ -1,7 +1,5 @@
 """Several shards do exactly what one shard does with the same transactions in their serial order."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from random import Random
 

@@ -4,8 +4,6 @@ After every round, `FourShards` checks the properties that must always hold: the
 and that each transaction is executed at most once.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Final

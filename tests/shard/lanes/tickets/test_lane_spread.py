@@ -1,7 +1,5 @@
 """Lane 2 on real states, with slots of spread contracts that all calls use: a counter, and a token's pause."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from functools import partial

@@ -3,8 +3,6 @@
 On real states, `FourShards` replays each block, and a replay has each call's copies from the start.
 """
 
-from __future__ import annotations
-
 import pytest
 
 from quarkparsec.chain.creation import create2_address, create_address

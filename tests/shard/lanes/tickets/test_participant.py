@@ -1,7 +1,5 @@
 """How a shard handles other shards' tickets: its answers, and the effect of a commit on its state."""
 
-from __future__ import annotations
-
 from quarkparsec.chain.legs import WriteSet
 from quarkparsec.shard.lanes.draft import BlockDraft
 from quarkparsec.shard.lanes.tickets.participant import Participant

@@ -1,7 +1,5 @@
 """A busy factory costs few batches, and one run for each call if its addresses follow from a formula."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 

@@ -1,7 +1,5 @@
 """The order in which a shard submits its senders' transactions."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """A contract that walks through a table on another shard, and so needs a turn."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from quarkparsec.shard.candidate import Stage

@@ -1,7 +1,5 @@
 """The nodes that are compared, behind one client that treats a refusal as an answer."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from contextlib import closing, contextmanager, suppress
@@ -11,7 +9,6 @@ from urllib.parse import urlsplit
 
 from tests.cluster.free_port import free_port
 from tests.patience import PATIENCE_S, wait_for
-from tests.system.clients.toolbox import NODE
 
 
 class Failure(NamedTuple):
@@ -63,7 +60,12 @@ class Node:
 @contextmanager
 def hardhat_node(toolbox):
     """Start hardhat's node, and yield its URL."""
-    command = [NODE, "node_modules/hardhat/dist/src/cli.js", "--config", "hardhat/node.config.js"]
+    command = [
+        "node",
+        "node_modules/hardhat/dist/src/cli.js",
+        "--config",
+        "hardhat/node.config.js",
+    ]
     with _serving([*command, "node", "--hostname", "127.0.0.1"], toolbox.folder) as url:
         yield url
 

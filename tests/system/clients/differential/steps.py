@@ -3,8 +3,6 @@
 The choices avoid what differs on purpose; each such place says so.
 """
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable
 from functools import partial

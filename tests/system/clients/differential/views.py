@@ -3,8 +3,6 @@
 Hashes of blocks and state roots differ, because the state lies in shards. Messages and codes of errors are geth's.
 """
 
-from __future__ import annotations
-
 from eth_account import Account
 
 from tests.system.clients.differential.nodes import Failure
