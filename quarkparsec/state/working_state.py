@@ -19,7 +19,7 @@ from quarkparsec.state.readers.borrowed import BorrowedReader, Placeholders
 from quarkparsec.state.readers.history import HistoryReader
 from quarkparsec.state.readers.shard import ShardReader, StateSource
 from quarkparsec.state.readers.spread import SpreadReader
-from quarkparsec.types import WORD_MAX, Address, Hash32, Nonce, Recipient, Wei, home_key
+from quarkparsec.types import Address, Hash32, Nonce, Recipient, Wei, home_key
 from quarkparsec.wire.borrowing import EntryCopy, RowCredit
 
 
@@ -132,12 +132,6 @@ class WorkingState:
 
     def credit_row(self, credit: RowCredit) -> None:
         """Apply `credit`, a deferred addition to a word of a storage partition or of a Lua contract's row."""
-        row, slot = self.shard.row(credit.recipient), credit.slot
-        # Spreading sends thousands in a block. Only a missing account needs the journal, which creates it.
-        if row.exists and not row.has_code and self.shard.entries.get(row.recipient) is row:
-            word = (self.shard.word(row, slot) + credit.amount) & WORD_MAX
-            self.journal.adopt_words(row, {slot: word})
-            return
         self.journal.begin_transaction(home_key(credit.recipient))
         self.journal.credit_word(credit.recipient, credit.slot, credit.amount)
         self.journal.end_transaction()
