@@ -103,10 +103,10 @@ def test_any_other_skip_fails(clone):
 
 def test_nothing_is_excused_on_a_machine_that_has_everything(clone):
     add_a_test_for_each_need(clone)
-    for name in ("unshare", "git", "actionlint", "weed"):
+    for name in ("unshare", "git", "actionlint", "weed", "micromamba"):
         write_program(clone.parent / "bin" / name, "exit 0")
     (clone.parent / "shared/data/execution-apis").mkdir(parents=True)
-    status, said = run(clone, QUARKPARSEC_ETHEREUM_TESTS="/", QUARKPARSEC_PYTHONS="python3")
+    status, said = run(clone, QUARKPARSEC_ETHEREUM_TESTS="/")
     assert status == 1
     assert "6 failed, 1 passed" in said
     assert "left out" not in said

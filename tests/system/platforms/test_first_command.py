@@ -53,7 +53,7 @@ def first_command(python: str, tree: Path, variables: dict[str, str]) -> Iterato
 
 @pytest.mark.parametrize("number", range(len(INTERPRETERS)))
 def test_the_first_command_leads_to_a_payment(number: int, tmp_path: Path) -> None:
-    """It then goes on without any accelerator, which no supported machine lacks all of."""
+    """The node then goes on without any accelerator, which no supported machine lacks all of."""
     python = INTERPRETERS[number]
     output_of(["cp", "--archive", *TREE, tmp_path], cwd=ROOT)
     ours = ("PYTHON", "ETH_HASH")
