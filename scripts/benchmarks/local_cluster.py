@@ -45,6 +45,10 @@ START_TIMEOUT_S: Final = 1_200
 READY_POLL_S: Final = 0.1
 IDLE_WINDOW_S: Final = 0.3
 IDLE_POLLS_MAX: Final = 200
+IDLE_SHARE: Final = 0.05
+"""A process that uses less than this share of a core is idle."""
+IDLE_SHARE_PER_PROCESS: Final = 0.004
+"""In a large cluster, that share grows with the processes, because an idle master exchanges heartbeats with all."""
 LOG_LINES: Final = 20
 """The lines of a node's output that are shown when it fails."""
 ETHER: Final = 10**18
@@ -128,8 +132,8 @@ class LocalCluster(Node):
 
     def wait_until_idle(self) -> None:
         """Wait until the processes are idle. Slaves load the EVM after their start, which must not count as load."""
-        # An idle master still exchanges heartbeats with every process.
-        idle_s = IDLE_WINDOW_S * max(1 / 20, len(self.processes) / 250)
+        share = max(IDLE_SHARE, len(self.processes) * IDLE_SHARE_PER_PROCESS)
+        idle_s = IDLE_WINDOW_S * share
         for _ in range(IDLE_POLLS_MAX):
             spent_s = cpu_meter(self.processes)
             time.sleep(IDLE_WINDOW_S)

@@ -180,17 +180,20 @@ class _Runs:
     def compare(self, settings: Sequence[Setting]) -> list[tables.Row]:
         """Return the rows of a base and of the run that is compared with it, unless they were returned before."""
         new = [setting for setting in dict.fromkeys(settings) if setting not in self._done]
-        if (base := self._run(settings[0])) is None:
+        if (base := self._cached_run(settings[0])) is None:
             return []
-        busy = max(
-            base.counted.busiest, base.counted.cores / (base.setting.shape.cores or math.inf)
-        )
-        if settings[0] in new and busy < BASE_BUSY_MIN:
+        if settings[0] in new:
+            self._check_is_busy(base)
+        return [tables.Row(run, base) for setting in new if (run := self._cached_run(setting))]
+
+    def _check_is_busy(self, base: Run) -> None:
+        """Note a miss if `base` had time to spare, because that would raise all multiples."""
+        cores = base.setting.shape.cores or math.inf
+        if (busy := max(base.counted.busiest, base.counted.cores / cores)) < BASE_BUSY_MIN:
             self._results.misses.append(
                 f"{tables.describe(base.setting)} is no fair base: no process used more than "
                 f"{busy:.0%} of a core. The backlog is too small, or the largest blocks are full"
             )
-        return [tables.Row(run, base) for setting in new if (run := self._run(setting))]
 
     def with_faster_bases(self, rows: list[tables.Row]) -> list[tables.Row]:
         """Run the bases of `rows` again, and return the rows with the faster run of each base.
@@ -198,8 +201,9 @@ class _Runs:
         A base that meets a slow spell of the machine would raise all multiples of its load.
         """
         for base in [row.base for row in rows if row.run is row.base]:
-            again = self._carry_out(base.setting, measure)
+            again = self._new_run(base.setting, measure)
             if again and again.counted.per_s > base.counted.per_s:
+                self._check_is_busy(again)
                 rows = [
                     tables.Row(*[again if run is base else run for run in row]) for row in rows
                 ]
@@ -208,7 +212,7 @@ class _Runs:
     def beside_anvil(self, base: Setting) -> list[tuple[Run, Run]]:
         """Return one shard and anvil in true time, unless either has failed."""
         ours, theirs = (
-            self._run(base._replace(factor=1, is_anvil=is_anvil), may_share_cores=True)
+            self._cached_run(base._replace(factor=1, is_anvil=is_anvil), may_share_cores=True)
             for is_anvil in (False, True)
         )
         return [(ours, theirs)] if ours and theirs else []
@@ -223,21 +227,19 @@ class _Runs:
             return
         setting = Setting(base.setting.name, Style.BATCHES, commit=base.setting.commit)
         slowdown = None if least_factor(setting) > 1 else min({*factors} - {1})
-        slowed = self._run(setting._replace(factor=slowdown))
-        true = self._run(setting._replace(factor=1), may_share_cores=True)
+        slowed = self._cached_run(setting._replace(factor=slowdown))
+        true = self._cached_run(setting._replace(factor=1), may_share_cores=True)
         if slowed and true:
             error = tables.show_check(self._results, slowed, true)
             if abs(error) > CHECK_ERROR_MAX:
                 self._results.flaws.append(f"slowed time is off by {error:+.0%} on this machine")
 
-    def _run(self, setting: Setting, *, may_share_cores: bool = False) -> Run | None:
+    def _cached_run(self, setting: Setting, *, may_share_cores: bool = False) -> Run | None:
         if setting not in self._done:
-            self._done[setting] = self._carry_out(
-                setting, run_once if may_share_cores else measure
-            )
+            self._done[setting] = self._new_run(setting, run_once if may_share_cores else measure)
         return self._done[setting]
 
-    def _carry_out(self, setting: Setting, run_with: Callable[[Setting], Run]) -> Run | None:
+    def _new_run(self, setting: Setting, run_with: Callable[[Setting], Run]) -> Run | None:
         try:
             run = run_with(setting)
         except (Rejected, Unavailable) as error:

@@ -14,13 +14,15 @@ from benchmarks.ordinary.dapps import DEPLOYER, Dapp
 from benchmarks.ordinary.loads import FEE_CAP, TIP, Load, Order, Traffic
 from cluster import ROOT
 from cluster.access.rpc_client import RpcClient
-from cluster.commands.loadtest.funding import POLL_S, RECEIPT_TIMEOUT_S
+from cluster.commands.loadtest.funding import POLL_S
 from cluster.commands.loadtest.workload import CommonFields, Fees, unsigned
 from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import Recipient
 
+SET_UP_TIMEOUT_S: Final = 600
+"""How long a transaction of the set-up may take. That runs in true time, where 64 slaves may share two cores."""
 _COMMON: Final = CommonFields(CHAIN["chain_id"], Fees(TIP, FEE_CAP))
 
 
@@ -76,7 +78,7 @@ class DeployedTraffic:
             )
             for transaction in signed:
                 receipt = await wait_for_receipt(
-                    client, transaction.hash, POLL_S, RECEIPT_TIMEOUT_S
+                    client, transaction.hash, POLL_S, SET_UP_TIMEOUT_S
                 )
                 if receipt["status"] != "0x1":
                     raise Rejected(f"the set-up of {self.load.title} failed")
