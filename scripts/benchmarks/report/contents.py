@@ -48,6 +48,7 @@ SOURCES: Final = {
         "swaps-spread v4-spread offers-spread pool",
         "--slaves 4 --slaves 16 --repeat-base",
     ),
+    **_growth("largest", "coin-spread", "--slaves 64 --gateways 16 --repeat-base"),
     # The next two are about today's defaults, so they never measure an earlier commit.
     "cores": Source(
         "--load ether --load coin-spread --load swaps-spread --cores 2 --cores 3 --cores 4 --cores 6 --no-check",
