@@ -101,6 +101,9 @@ def _balance(port: int, holder: str, table: str = "holders") -> int:
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/{table}") as answer:
             holders: dict[str, Any] = json.load(answer)
+    except urllib.error.HTTPError as refusal:
+        refusal.close()
+        return 0
     except urllib.error.URLError, ConnectionError:
         return 0
     return int(holders.get(holder.lower(), 0))
