@@ -1,11 +1,10 @@
 """A dapp's load on a chain of `new-genesis`, whose genesis file gives the accounts nothing but ether."""
 
-import asyncio
 import itertools
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import orjson
 
@@ -14,16 +13,16 @@ from benchmarks.ordinary.allocation import CHAIN, FUNDED
 from benchmarks.ordinary.dapps import DEPLOYER, Dapp
 from benchmarks.ordinary.loads import FEE_CAP, TIP, Load, Order, Traffic
 from cluster import ROOT
-from cluster.access.rpc_client import CALLS_PER_BATCH, Call, RpcClient
+from cluster.access.rpc_client import RpcClient
 from cluster.commands.loadtest.funding import POLL_S
-from cluster.commands.loadtest.signing import Signed
-from cluster.commands.loadtest.workload import CommonFields, Fees, chunks, unsigned
+from cluster.commands.loadtest.workload import CommonFields, Fees, unsigned
+from cluster.commands.sending.node_queries import wait_for_receipt
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import InvalidInput, Rejected, Unavailable
+from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.types import Recipient
 
-STAGE_TIMEOUT_S: Final = 900
-"""How long a stage of the set-up may take. That runs in true time, where 64 slaves may share two cores."""
+SET_UP_TIMEOUT_S: Final = 600
+"""How long a transaction of the set-up may take. 64 slaves may share two cores meanwhile."""
 _COMMON: Final = CommonFields(CHAIN["chain_id"], Fees(TIP, FEE_CAP))
 
 
@@ -74,13 +73,15 @@ class DeployedTraffic:
         nonces = itertools.count()
         for stage in self._dapp.set_up:
             signed = [DEPLOYER.sign(unsigned(step, next(nonces), _COMMON)) for step in stage]
-            try:
-                async with asyncio.timeout(STAGE_TIMEOUT_S):
-                    receipts = await _receipts_after_sending(client, signed)
-            except TimeoutError:
-                raise Unavailable(f"the set-up of {self.load.title} takes too long") from None
-            if any(receipt["status"] != "0x1" for receipt in receipts):
-                raise Rejected(f"the set-up of {self.load.title} failed")
+            await client.all(
+                ("eth_sendRawTransaction", [data(transaction.raw)]) for transaction in signed
+            )
+            for transaction in signed:
+                receipt = await wait_for_receipt(
+                    client, transaction.hash, POLL_S, SET_UP_TIMEOUT_S
+                )
+                if receipt["status"] != "0x1":
+                    raise Rejected(f"the set-up of {self.load.title} failed")
 
     def next(self) -> Order:
         """Return the next user's transaction."""
@@ -92,36 +93,6 @@ class DeployedTraffic:
     def orders(self, count: int) -> list[Order]:
         """Return the next `count` transactions."""
         return [self.next() for _ in range(count)]
-
-
-async def _receipts_after_sending(client: RpcClient, signed: Sequence[Signed]) -> list[Any]:
-    """Send the transactions, and return their receipts. Raises Rejected.
-
-    A cluster that lacks cores misses its deadlines. So what it is unavailable for is asked again.
-    """
-    for some in chunks(signed, CALLS_PER_BATCH):
-        await _results(client, [("eth_sendRawTransaction", [data(sent.raw)]) for sent in some])
-    return [
-        (await _results(client, [("eth_getTransactionReceipt", [data(sent.hash)])]))[0]
-        for sent in signed
-    ]
-
-
-async def _results(client: RpcClient, calls: Sequence[Call]) -> list[Any]:
-    """Repeat those of `calls` that have no result yet, and return all results as they come. Raises Rejected."""
-    results = []
-    while True:
-        again = []
-        for call, outcome in zip(calls, await client.batch(calls), strict=True):
-            if isinstance(outcome, Rejected):
-                raise outcome
-            if outcome is None or isinstance(outcome, Unavailable):
-                again.append(call)
-            else:
-                results.append(outcome)
-        if not (calls := again):
-            return results
-        await asyncio.sleep(POLL_S)
 
 
 def traffic_of(

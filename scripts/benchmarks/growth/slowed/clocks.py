@@ -1,8 +1,8 @@
 """Slows a Python process's clocks and timers. A copy of this file is the `sitecustomize` of the node's processes.
 
 All processes read the same file, so their clocks agree, and are slowed from the same moment on. Until then, a cluster
-starts and deploys at full speed. CPU clocks stay as they are: a process that gets 1/N of a core uses a whole one by
-its slowed clock.
+starts and deploys with all cores, and only a very large one has slower clocks. CPU clocks stay as they are: a process
+that gets 1/N of a core uses a whole one by its slowed clock.
 
 Only the standard library and uvloop may be imported here.
 """
@@ -20,9 +20,10 @@ from typing import Any, Final
 import uvloop
 
 FILE: Final = "slowed-time"
-"""The name of the shared file, which stands beside the copy. It has three doubles."""
-SINCE_S, FACTOR, SYNC_S = range(3)
-"""The doubles: the true monotonic time from which clocks are slowed, by how much, and the time of a disk's sync."""
+"""The name of the shared file, which stands beside the copy. It has five doubles."""
+SINCE_S, FACTOR, SYNC_S, START_S, START_FACTOR = range(5)
+"""The doubles: the true monotonic time from which clocks are slowed, by how much, and the time of a disk's sync.
+Then the time and the factor for the cluster's start."""
 
 _Stretch = Callable[[Any], Any]
 
@@ -34,13 +35,15 @@ def install(path: Path) -> None:
     true_monotonic = time.monotonic
 
     def monotonic() -> float:
-        now_s, since_s = true_monotonic(), shared[SINCE_S]
-        return now_s if now_s < since_s else since_s + (now_s - since_s) / shared[FACTOR]
+        now_s, start_s = true_monotonic(), shared[START_S]
+        since_s = min(now_s, shared[SINCE_S])
+        starting_s = (since_s - start_s) / shared[START_FACTOR]
+        return start_s + starting_s + (now_s - since_s) / shared[FACTOR]
 
     def stretched(seconds: Any) -> Any:
         """Return the true time that a wait of `seconds` takes. None, for no limit, stays None."""
         is_slowed = true_monotonic() >= shared[SINCE_S]
-        return seconds * shared[FACTOR] if seconds and is_slowed else seconds
+        return seconds * shared[FACTOR if is_slowed else START_FACTOR] if seconds else seconds
 
     _replace_clocks(monotonic)
     _replace_waits(stretched, shared[SYNC_S])

@@ -18,6 +18,8 @@ from cluster.master.consensus.leadership import LEASE_S
 
 SYNCS: Final = 21
 """The syncs of the disk whose median counts."""
+TRUE_START_FACTOR_MAX: Final = 20
+"""A cluster whose run needs no more than this factor starts in true time."""
 ETCD_ELECTION_MS_MAX: Final = 50_000
 """etcd refuses a longer election timeout."""
 
@@ -29,7 +31,8 @@ class SlowedMachine:
         self.factor: Final = factor
         self._shared: Final = code / clocks.FILE
         if factor > 1:
-            self._shared.write_bytes(struct.pack("3d", math.inf, factor, _sync_s(code)))
+            start = time.monotonic(), start_factor(factor)
+            self._shared.write_bytes(struct.pack("5d", math.inf, factor, _sync_s(code), *start))
             shutil.copyfile(clocks.__file__, code / "sitecustomize.py")
             _wrap_etcd(code / "bin", factor)
 
@@ -43,6 +46,14 @@ class SlowedMachine:
             file.write(struct.pack("d", time.monotonic()))
         with governing(hosts, self.factor):
             yield
+
+
+def start_factor(factor: int) -> int:
+    """Return by how much the clocks of a cluster are slowed while it starts and deploys, if its run needs `factor`.
+
+    Links grow with the square of the processes. The heartbeats of 64 slaves fill two cores, so that links time out.
+    """
+    return math.ceil((factor / TRUE_START_FACTOR_MAX) ** 2)
 
 
 def _sync_s(folder: Path) -> float:

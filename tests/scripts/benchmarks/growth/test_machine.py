@@ -88,6 +88,21 @@ def test_every_wait_is_longer_and_every_clock_slower(ask, wait):
     ] == [True] * 7
 
 
+def test_a_very_large_cluster_starts_with_slower_clocks_that_never_jump(tmp_path):
+    (tmp_path / "waits.py").write_text(PROGRAM)
+    began_s, machine = time.monotonic(), SlowedMachine(tmp_path, 2 * FACTOR)
+
+    def clock_after_a_sleep():
+        said = subprocess.check_output(command_from(tmp_path, "waits"), input=b"sleep\n")
+        return json.loads(said)[0]
+
+    starting_s = clock_after_a_sleep()
+    with machine.slowed([]):
+        slowed_s = clock_after_a_sleep()
+    assert began_s + WAIT_S <= starting_s <= slowed_s - 0.9 * WAIT_S
+    assert slowed_s <= began_s + (time.monotonic() - began_s) / 4
+
+
 def test_true_time_changes_nothing(tmp_path):
     with SlowedMachine(tmp_path, 1).slowed([]):
         assert list(tmp_path.iterdir()) == []
