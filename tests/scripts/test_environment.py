@@ -1,5 +1,6 @@
 """scripts/environment.py in a small project, whose only package is a wheel in a folder. Nothing is downloaded."""
 
+import ast
 import fcntl
 import os
 import shutil
@@ -277,3 +278,15 @@ def test_an_optimised_python_that_works_is_preferred(project: Project, finished:
     assert (first, last) == (f"Note: using {found[-1]}, which is an optimised build", "ran")
     assert project.run(PATH=path) == "ran\n"
     assert (project.root / "ran").read_text().split() == ["-I", "scripts/first.py"]
+
+
+def test_an_old_python_can_read_every_script_that_would_switch_it_to_the_right_one() -> None:
+    files = filter(Path.is_file, (environment.ROOT / "scripts").iterdir())
+    scripts = [
+        path
+        for path in files
+        if "def ensure(" in (text := path.read_text()) or "\nensure(" in text
+    ]
+    assert {"environment.py", "run_cluster.py", "test"} <= {path.name for path in scripts}
+    for path in scripts:
+        ast.parse(path.read_text(), path, feature_version=(3, 9))

@@ -49,7 +49,7 @@ def _function(
     """Return a function of mcl, which keeps the GIL unless `kind` is CFUNCTYPE.
 
     Most calls take microseconds, and a thread that releases the lock may wait 5 ms to get it back. A PyDLL on the
-    same handle won't do: Python 3.13.10 to 3.13.12 and 3.14.1 to 3.14.3 ignore its `handle`.
+    same handle won't do: Python 3.14.1 to 3.14.3 ignore its `handle`.
     """
     function: Callable[..., Any] = kind(result, *arguments)((name, lib))
     return function
