@@ -166,6 +166,8 @@ def test_the_limit_on_connections_counts_for_each_process():
 def test_in_a_burst_a_full_process_leaves_the_queue_to_one_that_has_room(monkeypatch):
     monkeypatch.setattr(acceptor, "ACCEPT_TURN_TIMEOUT_MS", 0)
     monkeypatch.setattr(acceptor, "allow_connections", lambda: 2)
+    # Without any patience, a process would count as silent after one millisecond.
+    monkeypatch.setattr(acceptor, "now_ms", lambda: 1_000)
 
     async def run():
         async with shared_port(servers=1, connections_max=2) as port:
