@@ -154,7 +154,6 @@ def break_even_module(page: str) -> str:
     """Return the text of BREAK_EVEN."""
     return f'''"""From how many cores shards pay. `scripts/bench report` writes this file from its measurements."""
 
-
 from typing import Final
 
 BREAK_EVEN_CORES: Final[int | None] = {break_even_cores(page)}
