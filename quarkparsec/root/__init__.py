@@ -5,7 +5,7 @@ The epoch protocol is in `machine`, with `states`, `invariants`, `orders` (its m
 
 Blocks are built in `blocks` and `genesis`, stored by `store`, `block_rows` and `gaps`, pruned by `retention`, and
 replicated among masters by `root_log` and `log_replayer`. `directory` and `contract_filter` locate contracts.
-`topology` places the shards, and `health` and `survival` describe the processes.
+`topology` places the shards, and `health`, `survival` and `disk_forecast` describe the processes.
 
 The packages are `failover` (leaders), `load` (where calls run), `importing` (a follower's epochs), `signers` (who
 may sign) and `members` (certificates).

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from quarkparsec.limits import RESPONSE_TIMEOUT_MS, STALL_MS
+from quarkparsec.root.disk_forecast import DiskForecast
 from quarkparsec.root.failover.stalls import StallDetector
 from quarkparsec.root.survival import present_survival
 from quarkparsec.root.topology import ShardGroup
@@ -89,6 +90,7 @@ class HealthTracker:
                     slave = self._present[ProcessId("slave", view.slave)]
                     slave.replicas[ShardId(shard_id)] = view
         self._upkeep: Final = {view.name: view.upkeep for view in before.processes}
+        self._forecasts: Final[dict[str, DiskForecast]] = {}
         self._awaited: Final = set(self._present)
         """The processes that haven't connected to this master yet."""
         self._process_stalls: Final = StallDetector[ProcessId]()
@@ -172,6 +174,7 @@ class HealthTracker:
                 # It has moved, so its downtime and its disk report belong to the old host.
                 del before[process]
                 self._upkeep.pop(process.name, None)
+                self._forecasts.pop(process.name, None)
         faults = self._faults(now_ms)
         self._stalled_replicas = self._replica_stalls.poll(now_ms, self._behind(groups), STALL_MS)
         views = [
@@ -181,6 +184,7 @@ class HealthTracker:
                 zone=zone,
                 upkeep=self._upkeep.get(process.name, Upkeep()),
                 fault=faults.get(process.name, ""),
+                disk_full_at_s=self._forecast_disk(now_ms, now_s, process),
             )
             for process, (host, zone) in processes.items()
         ]
@@ -200,6 +204,16 @@ class HealthTracker:
         unconfirmed = {process.name for process in self._awaited}
         self.latest = replace(status, survival=present_survival(status, now_s, unconfirmed))
         return self.latest
+
+    def _forecast_disk(self, now_ms: int, now_s: int, process: ProcessId) -> int | None:
+        """Give the forecast for the disk of `process` its last report, and return when that disk will be full."""
+        free_bytes = self._upkeep.get(process.name, Upkeep()).free_bytes
+        if free_bytes is None or process not in self._present:
+            return None
+        if (forecast := self._forecasts.get(process.name)) is None:
+            forecast = self._forecasts[process.name] = DiskForecast(now_ms)
+        forecast.note(now_ms, now_s, free_bytes)
+        return forecast.full_at_s
 
     def _faults(self, now_ms: int) -> dict[str, str]:
         """Return an error text for each process that has stalled or has a disk fault, by process name."""

@@ -204,6 +204,8 @@ class ProcessView(Struct, frozen=True, array_like=True):
     """The process's last maintenance report, even while it is disconnected."""
     fault: str = ""
     """Why it makes no progress, whether it is connected or not; "" if no reason is known."""
+    disk_full_at_s: int | None = None
+    """When its disk will be full at the last hour's rate, in seconds since 1970; None if there is no forecast."""
 
     @property
     def works(self) -> bool:

@@ -157,3 +157,15 @@ def test_a_standby_or_a_member_works_until_its_position_has_stood_still(kind):
         status = tracker.tick(number * STALL_MS, START_S, {process: Site()}, ())
         verdicts.append(status.processes[0].works)
     assert verdicts == [True, True, False, True, True]
+
+
+def test_only_a_connected_process_whose_disk_fills_has_a_forecast(scene: Scene) -> None:
+    for minute in range(10):
+        scene.calls.record_maintenance_report(ONE.name, Upkeep(6_000 - 60 * minute))
+        scene.calls.record_maintenance_report(TWO.name, Upkeep(6_000))
+        scene.look(60_000)
+    assert scene.process(ONE).disk_full_at_s == START_S + 60 + 6_000
+    assert scene.process(TWO).disk_full_at_s is scene.process(MASTER).disk_full_at_s is None
+    scene.calls.lose(ONE)
+    scene.look()
+    assert scene.process(ONE).disk_full_at_s is None

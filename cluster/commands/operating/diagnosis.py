@@ -102,7 +102,7 @@ def diagnose(view: Findings, now_s: float) -> list[str]:
 def warnings(view: Findings, now_s: float) -> list[str]:
     """Return a description of everything in `view` that still works, but needs an operator soon."""
     found = [
-        f"The TLS certificate of {join_with_and(names)} expires in {_format_duration(until_s - int(now_s))}. {_RENEW}"
+        f"The TLS certificate of {join_with_and(names)} expires in {format_duration(until_s - int(now_s))}. {_RENEW}"
         for until_s, names in _certificate_expiries(view).items()
         if 0 < until_s - now_s < CERTIFICATE_NOTICE_S
     ]
@@ -121,10 +121,11 @@ def warnings(view: Findings, now_s: float) -> list[str]:
 
 def format_age(moment: int | None, now_s: float) -> str:
     """Format the time from the Unix time `moment` to `now_s` in its largest unit, such as "2 min"."""
-    return _format_duration(max(0, int(now_s) - (moment or 0)))
+    return format_duration(max(0, int(now_s) - (moment or 0)))
 
 
-def _format_duration(seconds: int) -> str:
+def format_duration(seconds: int) -> str:
+    """Format `seconds` in their largest unit, rounded down."""
     for size, unit in _UNITS:
         if seconds >= size:
             return f"{seconds // size} {unit}"
@@ -212,7 +213,7 @@ def _expiring_issuers(view: Findings, now_s: float) -> Iterator[str]:
     for process in view.processes:
         issuer = process.expiring_issuer
         if issuer and (left_s := issuer.expires - int(now_s)) < CERTIFICATE_NOTICE_S:
-            end = f"expires in {_format_duration(left_s)}" if left_s > 0 else "has expired"
+            end = f"expires in {format_duration(left_s)}" if left_s > 0 else "has expired"
             yield (
                 f"In the TLS chain of {process.name}, the certificate of {issuer.subject} {end}. "
                 "Some wallets may need it: get a new chain from your authority."
@@ -351,7 +352,7 @@ def _starvation(view: Findings) -> Iterator[str]:
         )
         yield (
             f"Transactions are starved in {_name_shards(list(found)).lower()}: {name} could run, "
-            f"but has waited for {_format_duration(seconds)}.{advice}"
+            f"but has waited for {format_duration(seconds)}.{advice}"
         )
 
 

@@ -15,7 +15,7 @@ from cluster.commands.allow_lists import EVERYBODY, NOBODY, describe_accounts
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
 from cluster.commands.operating.backup_status import backup_rows, backup_warnings
-from cluster.commands.operating.diagnosis import Findings, format_age, warnings
+from cluster.commands.operating.diagnosis import Findings, format_age, format_duration, warnings
 from cluster.commands.operating.spread import spreading_lines
 from cluster.commands.rule_options import FEE_RULES, format_fee_rule
 from quarkparsec.chain.rules import (
@@ -179,11 +179,23 @@ def _process_table(view: Findings, now_s: float) -> LabelledRows:
         *_network_rows(view),
         *_member_rows(view),
         *_index_rows(view),
+        *_disk_rows(view, now_s),
         *_autopilot_rows(view, now_s),
     )
     for heading, text in (*rows, *backup_rows(view.backup)):
         table.add_row(heading, Text(text))
     return table
+
+
+def _disk_rows(view: Findings, now_s: float) -> Iterator[tuple[str, str]]:
+    """Yield a row for the disk that will be full first, if any has a forecast."""
+    forecasts = [
+        (process.disk_full_at, process.name) for process in view.processes if process.disk_full_at
+    ]
+    if forecasts:
+        full_at_s, name = min(forecasts)
+        left = format_duration(max(0, full_at_s - int(now_s)))
+        yield "disk", f"that of {name} is full in {left}, at the last hour's rate"
 
 
 def _rule_rows(view: Findings) -> Iterator[tuple[str, str]]:

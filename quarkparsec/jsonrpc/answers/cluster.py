@@ -88,6 +88,8 @@ class Process(Answer):
     log_fault: str | None = None
     lacks_backup: bool = False
     """Whether it is a master without the setting for a continuous backup, which another master has."""
+    disk_full_at: int | None = None
+    """When its disk will be full at the last hour's rate, if that is within ten years."""
 
 
 class Survives(Answer):

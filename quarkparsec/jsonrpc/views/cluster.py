@@ -124,6 +124,7 @@ def _processes(health: ClusterHealth, producer: bytes | None) -> list[answers.Pr
             fault=process.fault or None,
             log_fault=process.upkeep.log_fault or None,
             lacks_backup=process in lacking_backup,
+            disk_full_at=process.disk_full_at_s,
         )
         for process in health.processes
     ]

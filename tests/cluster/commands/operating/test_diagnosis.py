@@ -396,3 +396,12 @@ def test_a_wait_is_shown_even_where_the_autopilot_has_never_run() -> None:
     assert "autopilot" not in drawn(cluster(1) | {"autopilot": paused})
     waiting = paused | {"waiting": "the split needs a root block"}
     assert "waiting: the split needs a root block" in drawn(cluster(1) | {"autopilot": waiting})
+
+
+def test_the_disk_that_will_be_full_first_is_shown():
+    view = cluster()
+    assert "disk" not in drawn(view)
+    view["processes"][1]["diskFullAt"] = hex(NOW_S + 90 * 86_400)
+    view["processes"][2]["diskFullAt"] = hex(NOW_S + 41 * 86_400)
+    assert "that of slave-1 is full in 41 d, at the last hour's rate" in drawn(view)
+    assert warnings(view, NOW_S) == diagnose(view, NOW_S) == []

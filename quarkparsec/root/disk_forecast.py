@@ -1,0 +1,48 @@
+"""Forecasts when a disk will be full, from the free space that its process has reported in the last hour."""
+
+from collections import deque
+from itertools import pairwise
+from statistics import fmean
+from typing import Final
+
+SAMPLE_MS: Final = 60_000
+"""A sample is the most free space within this time, because a compaction takes room only for seconds."""
+
+SAMPLES_MAX: Final = 61
+
+OUTLIERS: Final = 2
+"""So many of the largest changes between samples don't count, and as many of the smallest. So a file that is copied
+to the disk, or deleted, isn't taken for a rate."""
+
+HORIZON_S: Final = 10 * 365 * 86_400
+"""A disk that lasts longer has no forecast."""
+
+
+class DiskForecast:
+    """The forecast for one disk."""
+
+    def __init__(self, now_ms: int) -> None:
+        self.full_at_s: int | None = None
+        """In seconds since 1970. None if the disk isn't filling, or there are too few samples."""
+        self._samples: Final = deque[tuple[int, int]](maxlen=SAMPLES_MAX)
+        """The end of each sample's time, and its free bytes."""
+        self._began_ms, self._most_bytes = now_ms, 0
+
+    def note(self, now_ms: int, now_s: int, free_bytes: int) -> None:
+        """Take the present free space into account. `now_s` is the wall clock."""
+        self._most_bytes = max(self._most_bytes, free_bytes)
+        if now_ms < self._began_ms + SAMPLE_MS:
+            return
+        self._samples.append((now_ms, self._most_bytes))
+        self._began_ms, self._most_bytes = now_ms, 0
+        rate = self._used_bytes_per_s()
+        is_filling = free_bytes < rate * HORIZON_S
+        self.full_at_s = now_s + round(free_bytes / rate) if is_filling else None
+
+    def _used_bytes_per_s(self) -> float:
+        """Return the trimmed mean of the rates between samples, or 0 if there are too few."""
+        rates = sorted(
+            1_000 * (free_before - free_after) / (after_ms - before_ms)
+            for (before_ms, free_before), (after_ms, free_after) in pairwise(self._samples)
+        )
+        return fmean(rates[OUTLIERS:-OUTLIERS] or [0])
