@@ -9,6 +9,7 @@ SAMPLE_MS: Final = 60_000
 """A sample is the most free space within this time, because a compaction takes room only for seconds."""
 
 SAMPLES_MAX: Final = 61
+"""So many samples span an hour."""
 
 OUTLIERS: Final = 2
 """So many of the largest changes between samples don't count, and as many of the smallest. So a file that is copied
