@@ -1,5 +1,9 @@
 """Options and value types that several commands share."""
 
+from __future__ import (
+    annotations,  # or `inspect.signature` would fail on the names that only mypy imports
+)
+
 import math
 import os
 import re

@@ -4,6 +4,10 @@ Such a process writes a line to standard output for each report, and its launche
 of contracts reaches the launcher in the same way.
 """
 
+from __future__ import (
+    annotations,  # or `inspect.signature` would fail on the names that only mypy imports
+)
+
 import contextlib
 import os
 import re

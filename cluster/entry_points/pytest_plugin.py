@@ -4,6 +4,10 @@ pytest imports this module in every run, so it loads nothing of the node until a
 installed outside of the package `cluster`, because a user's project may have a module of that name.
 """
 
+from __future__ import (
+    annotations,  # or `inspect.signature` would fail on the names that only mypy imports
+)
+
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

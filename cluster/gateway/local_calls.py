@@ -7,6 +7,10 @@ fault. Attempts take turns, and only a share of the time (`jsonrpc.gateway.call_
 The EVM is loaded in the background. Until then, and without the native interpreter, all calls go to sandboxes.
 """
 
+from __future__ import (
+    annotations,  # or `inspect.signature` would fail on the names that only mypy imports
+)
+
 import asyncio
 import logging
 import os

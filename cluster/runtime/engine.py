@@ -4,6 +4,10 @@ The cache is code that the node runs. So it is only used in a folder that belong
 else can write. Without such a folder, each process compiles for itself.
 """
 
+from __future__ import (
+    annotations,  # or `inspect.signature` would fail on the names that only mypy imports
+)
+
 import fcntl
 import hashlib
 import inspect

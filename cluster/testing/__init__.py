@@ -8,6 +8,10 @@
 With pytest, the fixture `quarkparsec_chain` is such a chain. docs/how-to/dev-chain.md has more.
 """
 
+from __future__ import (
+    annotations,  # or `inspect.signature` would fail on the names that only mypy imports
+)
+
 import gc
 import json
 from collections.abc import Iterator
