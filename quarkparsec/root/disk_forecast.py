@@ -9,11 +9,11 @@ SAMPLE_MS: Final = 60_000
 """A sample is the most free space within this time, because a compaction takes room only for seconds."""
 
 SAMPLES_MAX: Final = 61
-"""So many samples span an hour."""
+"""The samples that span an hour."""
 
 OUTLIERS: Final = 2
-"""So many of the largest changes between samples don't count, and as many of the smallest. So a file that is copied
-to the disk, or deleted, isn't taken for a rate."""
+"""How many of the largest and of the smallest changes between samples are ignored. A file that is copied to the disk,
+or deleted, must not be taken for a rate."""
 
 HORIZON_S: Final = 10 * 365 * 86_400
 """A disk that lasts longer has no forecast."""
