@@ -17,9 +17,7 @@ from tests.tiers import ROOT, TESTS, all_files
 from tests.tiers.costs import cost_of
 from tests.tiers.gate import has_all_tests
 
-BUDGET_CPU_S = amount("CHANGES_CPU_S", 240)
-LOWEST_CPU_S = 300
-"""What the quick tier takes on the oldest versions."""
+BUDGET_CPU_S = amount("CHANGES_CPU_S", 60)
 IMPORTERS_MAX = 8
 """If more files than this import a module, that says little about any of them."""
 
@@ -30,7 +28,8 @@ class Additions(NamedTuple):
     files: list[str]
     left_out: list[str]
     """The files that exceed the budget."""
-    runs_lowest: bool
+    needs_lowest: bool
+    """Whether a dependency has changed. The gate has no time to try the oldest versions."""
 
 
 def last_release():
@@ -52,9 +51,9 @@ def additions(clone=ROOT):
     )
     commits = git("log", "--name-only", "--format=%x00", f"{base}..HEAD", "--").split("\0")
     setups = git("show", f"{base}:setup.cfg"), (clone / "setup.cfg").read_text()
-    runs_lowest = _requirements_here(setups[0]) != _requirements_here(setups[1])
+    needs_lowest = _requirements_here(setups[0]) != _requirements_here(setups[1])
     wanted = nearest_tests([each.split() for each in (uncommitted, *commits)])
-    return Additions(*within(BUDGET_CPU_S - runs_lowest * LOWEST_CPU_S, wanted), runs_lowest)
+    return Additions(*within(BUDGET_CPU_S, wanted), needs_lowest)
 
 
 def _requirements_here(setup):

@@ -67,8 +67,8 @@ def test_later_changes_come_first_and_another_dependency_adds_the_oldest_version
     monkeypatch.setattr(changes, "BUDGET_CPU_S", 10_000)
     assert additions(tmp_path) == ([PROXY, CLOCK], [], False)
     (tmp_path / "setup.cfg").write_text('rlp>=4  # here\nrlp>=5; platform_machine == "another"\n')
-    assert not additions(tmp_path).runs_lowest
+    assert not additions(tmp_path).needs_lowest
     for name in ("setup.cfg", f"tests/{CLOCK}"):
         (tmp_path / name).write_text("rlp>=5\n")
     found = additions(tmp_path)
-    assert (found.files[0], found.runs_lowest) == (CLOCK, True)
+    assert (found.files[0], found.needs_lowest) == (CLOCK, True)
