@@ -80,9 +80,10 @@ the next escalation. Gas is the measure, because on a slow host all escalations 
 TURN_PAUSES_MAX: Final = 8
 """The most such pauses after a lock escalation. So escalations still get a tenth of the time."""
 
-UNPAID_PAUSES: Final = 6
+UNPAID_PAUSES: Final = 9
 """While other transactions keep the blocks busy, debtors and lock escalations pause for this many times the unpaid
-time of their last epoch. So they cost the others about a seventh of their time."""
+time of their last epoch. So they cost the others about a tenth of their time. The cost comes before the pause, so a
+shorter pause would let them take more than a fifth of their first seconds."""
 
 BUSY_MEMORY_MS: Final = 1_000
 """Debtors still pause for so long after the last busy block. Clients that wait for their receipts leave such gaps."""

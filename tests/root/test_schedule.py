@@ -231,11 +231,12 @@ def run_epoch(made, opened_ms, took_ms, transactions=100, **fields):
 @pytest.mark.parametrize(
     ("took_ms", "unpaid_ms", "lost_ms"), [(100, 30, 30), (180, 30, 80), (120, 900, 120)]
 )
-def test_debtors_pause_for_six_times_what_their_epoch_has_lost(took_ms, unpaid_ms, lost_ms):
+def test_debtors_pause_for_nine_times_what_their_epoch_has_lost(took_ms, unpaid_ms, lost_ms):
     made = pace()
     run_epoch(made, 1_000, 100)
     assert run_epoch(made, 2_000, took_ms, unpaid_ms=unpaid_ms)
-    due_ms = 2_000 + took_ms + 6 * lost_ms
+    due_ms = 2_000 + took_ms + 9 * lost_ms
+    run_epoch(made, (2_000 + due_ms) // 2, 100)  # keeps the chain busy
     assert not run_epoch(made, due_ms - 50, 10, unpaid_ms=10), "which doesn't prolong the pause"
     assert [slow_work(made, at_ms).takes_debtors for at_ms in (due_ms - 1, due_ms)] == [
         False,
@@ -266,7 +267,7 @@ def test_a_turn_doesnt_count_as_a_gap_in_the_others_load(at_ms, is_paused):
     assert slow_work(made, at_ms).takes_debtors != is_paused
 
 
-@pytest.mark.parametrize(("unpaid_ms", "interval_ms"), [(0, 10), (400, 501 // 6)])
+@pytest.mark.parametrize(("unpaid_ms", "interval_ms"), [(0, 10), (400, 501 // 9)])
 def test_paused_debtors_cause_few_empty_blocks(unpaid_ms, interval_ms):
     made = pace(10)
     run_epoch(made, 2_000, 400, unpaid_ms=unpaid_ms)

@@ -79,7 +79,7 @@ def check_beside_a_sender_whose_calls_never_settle(blocks):
 
 
 def test_a_sender_whose_calls_never_settle_costs_the_others_less_than_a_fifth():
-    check_beside_a_sender_whose_calls_never_settle(blocks=48)
+    check_beside_a_sender_whose_calls_never_settle(blocks=72)
 
 
 def share_beside(costly, senders):
@@ -97,6 +97,15 @@ def test_the_callers_of_a_generated_costly_contract_cost_the_others_less_than_a_
     require(
         share_beside(COSTLY[number % len(COSTLY)], senders) >= 0.8, "they take the others' time"
     )
+
+
+@pytest.mark.parametrize("number", range(amount("COSTLY_CONTRACTS", len(COSTLY), gate=2)))
+def test_a_new_crowd_on_a_busy_chain_slows_at_most_five_of_the_next_twenty_blocks(number):
+    calls = [*COSTLY[-1 - number % len(COSTLY)].calls(100, 400)]
+    world = BacklogWorld("total", BACKLOG, calls, blocks=20, is_extra_late=True)
+    world.run()
+    slow = [ms for ms in world.intervals_ms if ms > 1.25 * min(world.intervals_ms)]
+    assert 0 < len(slow) <= 5
 
 
 def test_a_pool_that_keeps_no_debts_is_found(monkeypatch):

@@ -6,8 +6,8 @@ shard adds it up (`Debts`):
 
 - a *sender* owes what its transactions have cost. A round in which all pay for themselves forgives most of that, so
   an honest sender soon loses the debt of a cold start;
-- a *contract* owes what its median caller has cost, for as long as that is more than nothing. So new senders gain
-  nothing by sharing a costly contract, and a minority can't put a popular one in debt.
+- a *contract* owes what its median caller has cost, times the number of its callers, for as long as that is more than
+  nothing. So a crowd gains nothing by dividing the cost, and a minority can't put a popular contract in debt.
 
 The calls of a *debtor* come last in the sums and in the fair queue. While other transactions keep the blocks busy,
 the master pauses them after each epoch in which they have cost time (`root.schedule`).
@@ -113,7 +113,7 @@ class Debts:
         for contract, all_ms in by_contract.items():
             debt, usual_ms = contracts.pop(contract, 0), median_low(all_ms)
             if usual_ms > 0:
-                contracts[contract] = debt + usual_ms
+                contracts[contract] = debt + usual_ms * len(all_ms)
         self._look_for_debtors()
 
     def forgive(self) -> None:

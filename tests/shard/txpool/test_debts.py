@@ -74,6 +74,11 @@ def test_new_senders_share_a_contracts_debt_only_if_most_callers_were_costly(hon
     assert not debts.is_debtor(call(99, OTHER))
 
 
+@pytest.mark.parametrize(("callers", "is_shared"), [(7, False), (8, True)])
+def test_a_crowd_gains_nothing_by_dividing_a_contracts_cost(callers, is_shared):
+    assert charged(*[DEBT_MS_MIN / 8] * callers).is_debtor(call(99)) == is_shared
+
+
 def test_a_round_of_honest_callers_clears_a_contract_but_not_its_costly_sender():
     debts = charged(0, -0.1, debts=charged(50))
     assert [debts.is_debtor(call(sender)) for sender in (1, 99)] == [True, False]

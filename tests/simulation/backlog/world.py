@@ -6,7 +6,7 @@ No clock is read. A job takes the time of the work that it is counted to do, so 
 from collections import Counter
 from contextlib import ExitStack
 from functools import cache, partial
-from itertools import islice
+from itertools import islice, pairwise
 from math import ceil
 from typing import NamedTuple
 from unittest.mock import patch
@@ -58,9 +58,18 @@ class BacklogWorld(FaultlessCluster):
     """One run. `backlog`: the calls that wait in each shard.
 
     `extra`: calls that reach their shards first. They count neither as backlog nor for the rate.
+    `is_extra_late`: they arrive after the warm-up instead.
     """
 
-    def __init__(self, load, backlog, extra=(), blocks=COUNTED_BLOCKS, warm_blocks=WARM_BLOCKS):
+    def __init__(
+        self,
+        load,
+        backlog,
+        extra=(),
+        blocks=COUNTED_BLOCKS,
+        warm_blocks=WARM_BLOCKS,
+        is_extra_late=False,
+    ):
         super().__init__(genesis(), _first_disks())
         self._extra = {process: [] for process in self.shards.values()}
         for call in extra:
@@ -68,7 +77,7 @@ class BacklogWorld(FaultlessCluster):
         self._extra_raws = {call.transaction.raw for call in extra}
         self._counted_blocks, self._warm_blocks, self.extra_done = blocks, warm_blocks, 0
         self._calls = {shard: calls(load, shard_id) for shard_id, shard in self.shards.items()}
-        self._backlog = backlog
+        self._backlog, self._is_extra_late = backlog, is_extra_late
         self._counts, self._worked_ms = Counter(), 0.0
         self._blocks = []
         """The time and the counts at each root block."""
@@ -78,8 +87,13 @@ class BacklogWorld(FaultlessCluster):
             self._count_work(stack)
             self.start()
             for process in self.shards.values():
-                self.at(self.now_ms + 100, partial(self.admit, process, self._extra[process]))
+                if not self._is_extra_late:
+                    self.at(self.now_ms + 100, partial(self.admit, process, self._extra[process]))
                 self.at(self.now_ms + 100, partial(self._fill, process))
+            if self._is_extra_late:
+                self.run_until(lambda: len(self._blocks) >= self._warm_blocks)
+                for process, late in self._extra.items():
+                    self.at(self.now_ms, partial(self.admit, process, late))
             self.run_until(lambda: len(self._blocks) >= self._warm_blocks + self._counted_blocks)
         (began_ms, before), (ended_ms, after) = (
             self._blocks[self._warm_blocks - 1],
@@ -93,6 +107,12 @@ class BacklogWorld(FaultlessCluster):
             counts["turns"],
             done / self._counted_blocks,
         )
+
+    @property
+    def intervals_ms(self):
+        """The time that each counted block has taken."""
+        counted = self._blocks[self._warm_blocks - 1 :]
+        return [end_ms - begin_ms for (begin_ms, _), (end_ms, _) in pairwise(counted)]
 
     def _count_work(self, stack):
         def counting(name, real, amount=lambda *_: 1):

@@ -5,7 +5,7 @@ from msgspec import Struct
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.word_runner import WordRun
-from quarkparsec.shard.candidate import Kind, kind_of
+from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Kind, kind_of
 from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, cost_ms
 from quarkparsec.state.word_table import MASKS
 from quarkparsec.wire.load import UNKNOWN_GROUP
@@ -42,6 +42,8 @@ class Call(Struct, gc=False):
     has_missed: bool = False
     """Whether the call's pattern is missing, has lacked something, or may have another contract's conflict keys."""
     took_ms: float = 0
+    last_gas: int = 0
+    """The gas that the last run has used."""
 
     @property
     def is_stray(self) -> bool:
@@ -64,13 +66,15 @@ class Call(Struct, gc=False):
     def cost_us(self) -> int:
         """The time that the call has cost without paying; negative if its fee covers more.
 
-        A call isn't charged if it has left its leg for a reason that says nothing about it.
+        A call isn't charged if it has left its leg for a reason that says nothing about it. A slow run on
+        guesses does: a crowd of those uses up the leg's time before any counts as unsettled.
         """
         if self.fate is Fate.EXECUTED:
             # Earlier calls have caused the further runs on true words, so those count only if they took longer.
             excused_ms = max(0, self.sure_runs - 1) * self.took_ms
             return int(1_000 * cost_ms(self.spent_ms - excused_ms, self.took_ms))
-        return int(1_000 * self.spent_ms) if self.fate >= Fate.UNSETTLED else 0
+        is_charged = self.fate >= Fate.UNSETTLED or (self.is_slow and self.has_guessed)
+        return int(1_000 * self.spent_ms) if is_charged else 0
 
     @property
     def is_restless(self) -> bool:
@@ -91,8 +95,11 @@ class Call(Struct, gc=False):
 
     @property
     def is_slow(self) -> bool:
-        """Whether the call is heavy, and its last run would make a debtor. A few such runs fill a leg's time."""
-        return self.took_ms >= DEBT_MS_MIN and kind_of(self.transaction) is Kind.HEAVY
+        """Whether the last run would make a debtor, and not just because the host is slow: the call is heavy, or that
+        run has used half as much gas. A few such runs fill a leg's time.
+        """
+        is_large = kind_of(self.transaction) is Kind.HEAVY or 2 * self.last_gas >= HEAVY_GAS_MIN
+        return is_large and self.took_ms >= DEBT_MS_MIN
 
     def is_as_promised(self, run: WordRun) -> bool:
         """Return whether `run` has added the amounts that were predicted for the call, ignoring the sender's account,
@@ -109,5 +116,6 @@ class Call(Struct, gc=False):
             or any(key != sender for key, _ in before.added.items() ^ run.added.items())
         )
         self.run, self.runs, self.sure_runs = run, self.runs + 1, self.sure_runs + is_sure
+        self.last_gas = run.done.gas_used if run.done else self.transaction.gas_limit
         self.took_ms, self.spent_ms = took_ms, self.spent_ms + took_ms
         self.has_guessed, self.has_missed = not is_sure, self.has_missed or not is_sure

@@ -100,15 +100,30 @@ def test_of_several_callers_that_fail_alike_only_debtors_are_ranked(callers, is_
 
 
 @pytest.mark.parametrize(
-    ("gas", "took_ms", "runs_max"),
-    [(HEAVY_GAS_MIN, 2, 2), (HEAVY_GAS_MIN, 1.99, 3), (HEAVY_GAS_MIN - 1, 2, 3)],
+    ("gas", "gas_used", "took_ms", "runs_max"),
+    [
+        (HEAVY_GAS_MIN, 30_000, 2, 2),
+        (HEAVY_GAS_MIN, 30_000, 1.99, 3),
+        (HEAVY_GAS_MIN - 1, HEAVY_GAS_MIN // 2, 2, 2),
+        (HEAVY_GAS_MIN - 1, HEAVY_GAS_MIN // 2 - 1, 2, 3),
+    ],
 )
-def test_a_slow_heavy_call_leaves_its_leg_a_run_earlier(gas, took_ms, runs_max):
+def test_a_slow_large_call_leaves_its_leg_a_run_earlier(gas, gas_used, took_ms, runs_max):
     call, unsettled = call_of(1, gas=gas), []
     for _ in range(runs_max):
-        call.note_run(MagicMock(added={}), took_ms, is_sure=False)
+        call.note_run(
+            MagicMock(added={}, done=MagicMock(gas_used=gas_used)), took_ms, is_sure=False
+        )
         unsettled.append(call.is_unsettled)
     assert unsettled == [False] * (runs_max - 1) + [True]
+
+
+@pytest.mark.parametrize(("is_sure", "cost_us"), [(False, 2_000), (True, 0)])
+def test_a_slow_run_on_guesses_is_charged_even_if_the_leg_only_ran_out_of_time(is_sure, cost_us):
+    call = call_of(1, gas=HEAVY_GAS_MIN)
+    call.note_run(MagicMock(added={}, done=None), 2, is_sure=is_sure)
+    call.fate = Fate.RETURNED
+    assert call.cost_us == cost_us
 
 
 def test_a_payment_goes_ahead_while_its_senders_next_call_waits_for_a_leg():
