@@ -66,10 +66,12 @@ def ensure(extras: tuple[str, ...] = ()) -> None:
     with _explained():
         requirements = pinned(requirements_of(extras), versions_in(CONSTRAINTS))
         if sys.prefix == sys.base_prefix:
-            if not _is_usable(VENV, PYTHON):
+            is_usable = _is_usable(VENV, PYTHON)
+            if not is_usable:
                 _check_is_no_link(VENV)
                 _choose_python()
-            _ensure_environment(VENV, requirements, CONSTRAINTS, PYTHON, Path(sys.executable))
+            if not (is_usable and _is_installed(VENV, requirements, CONSTRAINTS)):
+                _ensure_environment(VENV, requirements, CONSTRAINTS, PYTHON, Path(sys.executable))
             _run_again(VENV / "bin" / "python")
         _complete_running(Path(sys.prefix), requirements)
     if str(ROOT) not in sys.path:
@@ -96,11 +98,14 @@ def _explain_missing_package(
 def ensure_beside(name: str, versions: tuple[str, ...]) -> None:
     """Create a second environment inside this one, with only the packages that scripts/<name>.txt pins.
 
-    Its Python is the first of `versions` on the PATH. If the PATH has none, nothing is created.
+    One that works with any of `versions` stays. Otherwise its Python is the first of them on the PATH. If the PATH
+    has none, nothing is created.
     """
     pins = ROOT / "scripts" / f"{name}.txt"
     folder, requirements = Path(sys.prefix) / name, _without_comments(pins.read_text())
     with _explained():
+        if _is_installed(folder, requirements, pins) and _is_usable(folder, *versions):
+            return
         for version in versions:
             for python, _ in _pythons_on_path(version):
                 _ensure_environment(folder, requirements, pins, version, python)
@@ -114,8 +119,6 @@ def _ensure_environment(
 
     If that fails, nothing incomplete is left.
     """
-    if _is_installed(folder, requirements, constraints) and _is_usable(folder, version):
-        return
     with _locked(folder) as lock:
         try:
             if not _is_usable(folder, version):
@@ -170,16 +173,15 @@ def _record(folder: Path, requirements: list[str], constraints: Path) -> None:
     (folder / name).write_text("\n".join(requirements))
 
 
-def _is_usable(folder: Path, version: str) -> bool:
-    """Return whether `folder` is a complete environment whose interpreter starts, has `version`, and finds pip.
-
-    An upgraded Python finds none.
+def _is_usable(folder: Path, *versions: str) -> bool:
+    """Return whether `folder` is a complete environment whose interpreter starts, has one of `versions`, and finds
+    pip. An upgraded Python finds none.
     """
     if (folder / INCOMPLETE).exists():
         return False
     probe = (
         "import importlib.util, sys;"
-        f"sys.exit('%d.%d' % sys.version_info[:2] != '{version}'"
+        f"sys.exit('%d.%d' % sys.version_info[:2] not in {versions!r}"
         " or sys.prefix == sys.base_prefix or not importlib.util.find_spec('pip'))"
     )
     try:

@@ -290,3 +290,25 @@ def test_an_old_python_can_read_every_script_that_would_switch_it_to_the_right_o
     assert {"environment.py", "run_cluster.py", "test"} <= {path.name for path in scripts}
     for path in scripts:
         ast.parse(path.read_text(), path, feature_version=(3, 9))
+
+
+def test_a_finished_environment_is_probed_once(installed):
+    (python := installed.venv / "bin" / "python").unlink()
+    real = installed.venv / "bin" / "real"
+    real.symlink_to(PYTHON)
+    python.write_text(f'#!/bin/sh\necho "$1" >> started; exec {real} "$@"\n')
+    python.chmod(0o755)
+    assert installed.run() == "ran\n"
+    assert (installed.root / "started").read_text().split() == ["-I", "scripts/first.py"]
+
+
+def test_the_path_is_searched_only_until_the_second_environment_works(installed):
+    (installed.root / "scripts" / "second.txt").write_text("tiny==1\n")
+    beside = f"environment.ensure_beside('second', ('3.0', '{environment.RUNNING}'))"
+    (installed.root / "scripts" / "first.py").write_text(SCRIPT + beside)
+    python = command_in(installed.root / "path", f'echo "$1" >> started; exec {PYTHON} "$@"')
+    installed.run(PATH=str(python.parent))
+    assert [*installed.venv.glob("second/lib/*/site-packages/tiny.py")]
+    (installed.root / "started").unlink()
+    assert installed.run(PATH=str(python.parent)) == "ran\n"
+    assert not (installed.root / "started").exists()
