@@ -14,6 +14,7 @@ from msgspec.structs import replace
 
 from cluster.bus.connection import Connection
 from cluster.configuration.cluster_file import ClusterConfig, Endpoint
+from cluster.disk.faults import DISK_RESERVE_BYTES
 from cluster.limits import SCRAPE_RELAY_MS
 from cluster.master.consensus.etcd_client import Access
 from cluster.master.consensus.etcd_health import EtcdHealth
@@ -54,7 +55,9 @@ class HealthMonitor:
 
         `watch`: the packet loss that this master has measured so far. `etcd_prefix`: the prefix of the chain's keys.
         """
-        self._tracker: Final = HealthTracker(now_ms(), before)
+        self._tracker: Final = HealthTracker(
+            now_ms(), before, disk_reserve_bytes=DISK_RESERVE_BYTES
+        )
         self._master: Final = ProcessId("master", master)
         self._present_config: Final = present_config
         config = present_config()

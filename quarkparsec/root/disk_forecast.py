@@ -22,7 +22,9 @@ HORIZON_S: Final = 10 * 365 * 86_400
 class DiskForecast:
     """The forecast for one disk."""
 
-    def __init__(self, now_ms: int) -> None:
+    def __init__(self, now_ms: int, reserve_bytes: int) -> None:
+        """The disk counts as full once it has only `reserve_bytes` free."""
+        self._reserve_bytes: Final = reserve_bytes
         self.full_at_s: int | None = None
         """In seconds since 1970. None if the disk isn't filling, or there are too few samples."""
         self._samples: Final = deque[tuple[int, int]](maxlen=SAMPLES_MAX)
@@ -36,9 +38,9 @@ class DiskForecast:
             return
         self._samples.append((now_ms, self._most_bytes))
         self._began_ms, self._most_bytes = now_ms, 0
-        rate = self._used_bytes_per_s()
-        is_filling = free_bytes < rate * HORIZON_S
-        self.full_at_s = now_s + round(free_bytes / rate) if is_filling else None
+        rate, usable_bytes = self._used_bytes_per_s(), max(0, free_bytes - self._reserve_bytes)
+        is_filling = usable_bytes < rate * HORIZON_S
+        self.full_at_s = now_s + round(usable_bytes / rate) if is_filling else None
 
     def _used_bytes_per_s(self) -> float:
         """Return the trimmed mean of the rates between samples, or 0 if there are too few."""

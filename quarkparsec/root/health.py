@@ -73,9 +73,11 @@ class _Present:
 class HealthTracker:
     """All processes that the leading master knows of."""
 
-    def __init__(self, now_ms: int, before: ClusterHealth = NOBODY) -> None:
+    def __init__(
+        self, now_ms: int, before: ClusterHealth = NOBODY, *, disk_reserve_bytes: int = 0
+    ) -> None:
         """Continue from `before`, the previous leading master's view. The processes that were connected then get
-        some time to reconnect."""
+        some time to reconnect. A disk counts as full once it has only `disk_reserve_bytes` free."""
         self.latest = before
         """The result of the last `tick`."""
         self._began_ms: Final = now_ms
@@ -90,6 +92,7 @@ class HealthTracker:
                     slave = self._present[ProcessId("slave", view.slave)]
                     slave.replicas[ShardId(shard_id)] = view
         self._upkeep: Final = {view.name: view.upkeep for view in before.processes}
+        self._disk_reserve_bytes: Final = disk_reserve_bytes
         self._forecasts: Final[dict[str, DiskForecast]] = {}
         self._awaited: Final = set(self._present)
         """The processes that haven't connected to this master yet."""
@@ -175,6 +178,8 @@ class HealthTracker:
                 del before[process]
                 self._upkeep.pop(process.name, None)
                 self._forecasts.pop(process.name, None)
+        for retired in self._forecasts.keys() - {process.name for process in processes}:
+            del self._forecasts[retired]
         faults = self._faults(now_ms)
         self._stalled_replicas = self._replica_stalls.poll(now_ms, self._behind(groups), STALL_MS)
         views = [
@@ -211,7 +216,8 @@ class HealthTracker:
         if free_bytes is None or process not in self._present:
             return None
         if (forecast := self._forecasts.get(process.name)) is None:
-            forecast = self._forecasts[process.name] = DiskForecast(now_ms)
+            forecast = DiskForecast(now_ms, self._disk_reserve_bytes)
+            self._forecasts[process.name] = forecast
         forecast.note(now_ms, now_s, free_bytes)
         return forecast.full_at_s
 

@@ -9,9 +9,9 @@ from quarkparsec.root.disk_forecast import HORIZON_S, DiskForecast
 MB, START_S = 2**20, 1_700_000_000
 
 
-def left_s(free_bytes_at, seconds):
+def left_s(free_bytes_at, seconds, reserve_bytes=0):
     """The time until the disk is full, after reports in whole megabytes for so many seconds; or None."""
-    forecast = DiskForecast(0)
+    forecast = DiskForecast(0, reserve_bytes)
     for second in range(0, seconds + 1, 5):
         forecast.note(1_000 * second, START_S + second, int(free_bytes_at(second)) // MB * MB)
     return forecast.full_at_s and forecast.full_at_s - START_S - seconds
@@ -57,3 +57,12 @@ def test_a_disk_that_does_not_fill_has_no_forecast(rate):
 @pytest.mark.parametrize(("lasts_s", "found"), [(HORIZON_S - 1, HORIZON_S - 1), (HORIZON_S, None)])
 def test_a_forecast_ends_at_the_horizon(lasts_s, found):
     assert left_s(lambda second: (lasts_s + 600 - second) * MB, 600) == found
+
+
+@pytest.mark.parametrize(("seconds", "found"), [(360, 512), (840, 32), (900, 0)])
+def test_a_disk_is_full_when_only_the_reserve_is_left(seconds, found):
+    assert left_s(lambda second: (1_000 - second) * MB, seconds, 128 * MB) == found
+
+
+def test_a_disk_that_rests_within_its_reserve_has_no_forecast():
+    assert left_s(lambda _: 100 * MB, 600, 128 * MB) is None

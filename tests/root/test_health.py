@@ -169,3 +169,23 @@ def test_only_a_connected_process_whose_disk_fills_has_a_forecast(scene: Scene) 
     scene.calls.lose(ONE)
     scene.look()
     assert scene.process(ONE).disk_full_at_s is None
+
+
+def fill_disk(tracker, minutes):
+    """The forecast for a disk with 6,000 bytes that loses one a second, after reports in these minutes."""
+    for minute in minutes:
+        tracker.record_process(ONE)
+        tracker.record_maintenance_report(ONE.name, Upkeep(6_000 - 60 * minute))
+        status = tracker.tick(60_000 * minute, START_S + 60 * minute, {ONE: Site()}, ())
+    return status.processes[0].disk_full_at_s
+
+
+def test_a_forecast_leaves_out_the_reserve():
+    assert fill_disk(HealthTracker(0, disk_reserve_bytes=1_000), range(10)) == START_S + 5_000
+
+
+def test_the_forecast_of_a_retired_process_is_forgotten():
+    tracker = HealthTracker(0)
+    assert fill_disk(tracker, range(10)) is not None
+    tracker.tick(600_000, START_S + 600, {}, ())
+    assert fill_disk(tracker, [11]) is None
