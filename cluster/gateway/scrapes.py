@@ -115,7 +115,9 @@ class Scrapes:
             yield Metric.BLOCK_NUMBER.at(header.number)
             yield Metric.BLOCK_TIMESTAMP_SECONDS.at(header.timestamp)
             yield Metric.BASE_FEE_WEI.at(header.base_fee)
-            yield from _measure_spreading(self._root.head().spreading_under_way)
+            yield from _measure_spreading(
+                self._root.head().spreading_under_way, self._root.cluster_health
+            )
             for shard_id, group in enumerate(self._slaves.topology.groups):
                 takes_part = is_up.get(group.leader, False) and shard_id not in unavailable
                 yield Metric.SHARD_UP.at(takes_part, shard_id, group.leader)
@@ -129,10 +131,11 @@ class Scrapes:
                 yield Metric.UNFINALIZED_BYTES.at(self._root.cluster_health.unfinalized_bytes)
 
 
-def _measure_spreading(progress: Spreading | None) -> Iterator[Measurement]:
+def _measure_spreading(progress: Spreading | None, health: ClusterHealth) -> Iterator[Measurement]:
     for stage in STAGE_NAMES:
         yield Metric.SPREADING.at(progress is not None and progress.stage_name == stage, stage)
-    yield Metric.SPREADING_PERCENT.at(progress.percent if progress else 0)
+    percent = progress.percent(health.stored_slots(progress.contract)) if progress else 0
+    yield Metric.SPREADING_PERCENT.at(percent)
 
 
 def measure_network(status: NetworkStatus, head: int) -> Iterator[Measurement]:

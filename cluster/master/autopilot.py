@@ -30,7 +30,7 @@ from quarkparsec.replication.placement.planner import Step
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.wire.autopilot import AutopilotView, CopyView
-from quarkparsec.wire.health import ClusterHealth
+from quarkparsec.wire.health import ClusterHealth, SlaveReport
 from quarkparsec.wire.operations import (
     AutopilotOrder,
     MoveShard,
@@ -66,7 +66,6 @@ class MasterAutopilot:
         """
         defaults, before = identity.config.autopilot_defaults, health.latest.autopilot
         self._autopilot: Final = Autopilot(now_ms(), defaults, machine.minute, before)
-        self.record_report: Final = self._autopilot.record_report
         self.lacking_room: Final = self._autopilot.lacking_room
         self._genesis: Final = identity.genesis
         self._machine: Final = machine
@@ -90,6 +89,11 @@ class MasterAutopilot:
         """The autopilot's status for operators and standbys."""
         view = self._autopilot.view(self._machine.topology, self._moves.movers.copies)
         return replace(view, spreading=self._spreading.view)
+
+    def record_report(self, slave: str, report: SlaveReport) -> None:
+        """Record what `slave` reports about its shards."""
+        self._autopilot.record_report(slave, report)
+        self._spreading.record_report(slave, report)
 
     def committed(self, block: RootBlock) -> None:
         """Count the transactions of a new root block."""

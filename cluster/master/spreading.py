@@ -7,13 +7,14 @@ from typing import Final
 from cluster.limits import REQUESTED_BLOCK_MS, SLOW_BLOCK_MS
 from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.block import RootBlock
-from quarkparsec.chain.live_spreading import Spreading, Stage, milestone
+from quarkparsec.chain.live_spreading import Spreading, Stage
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected
 from quarkparsec.replication.placement.spreading import SpreadingPolicy
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.types import Address
-from quarkparsec.wire.autopilot import SpreadingView
+from quarkparsec.wire.autopilot import SpreadingView, StorageSize
+from quarkparsec.wire.health import SlaveReport
 from quarkparsec.wire.operations import ExemptContract, SpreadContract
 
 _NO_BLOCK: Final = "no block has begun that"
@@ -42,6 +43,10 @@ class MasterSpreading:
         self._begun = (before.contract, before.reason) if before else (b"", "")
         """The last contract that was chosen, and why."""
         self._progress: Spreading | None = None
+        self._size: StorageSize | None = before.size if before else None
+        """The last estimate. It outlasts its shard's leader, so that the percentage doesn't drop in an outage."""
+        self._logged: tuple[bytes, Stage, int] | None = None
+        """The contract, the stage and the tenth of it in the log's last line of progress."""
         self._requested_ms = 0
 
     @property
@@ -59,7 +64,9 @@ class MasterSpreading:
         """The status of spreading for operators and standbys."""
         wanted = (self._spreader.wanted.contract,) if self._spreader.wanted else ()
         exempt, walked = self._spreader.exempt, self._spreader.walked.latest
-        return SpreadingView(*self._begun, wanted + self._policy.watched, exempt, walked)
+        return SpreadingView(
+            *self._begun, wanted + self._policy.watched, exempt, walked, self._size
+        )
 
     @property
     def _is_allowed(self) -> bool:
@@ -83,13 +90,29 @@ class MasterSpreading:
         if contract := policy.poll(now_ms(), machine.topology, exempt, has_backlog=has_backlog):
             self._begin(contract, policy.chosen.pop(contract))
 
+    def record_report(self, slave: str, report: SlaveReport) -> None:
+        """Take the size of the contract that is being spread from `report`, if `slave` leads its shard."""
+        groups = self._machine.topology.groups
+        led = {shard_id for shard_id, group in enumerate(groups) if group.leader == slave}
+        if self._machine.head.spreading_under_way:
+            for replica in report.replicas:
+                if replica.spreading_size and replica.shard_id in led:
+                    self._size = replica.spreading_size
+
     def committed(self, block: RootBlock) -> None:
-        """Log the progress of spreading in `block`, if it has reached a new milestone."""
+        """Log the progress of spreading in `block`, if it has reached another stage, or another tenth of one."""
+        if block.spreading_under_way is None:
+            self._size = None
         if (progress := block.spreading) is None:
             return
-        before, self._progress = self._progress, progress
-        if before is None or _milestone(before) != _milestone(progress):
-            log.info("block %d: %s %s", block.number, data(progress.contract), progress.text)
+        self._progress = progress
+        stored = self._size.slots_of(progress.contract) if self._size else None
+        reached = progress.contract, progress.stage, progress.percent(stored) // 10
+        if reached != self._logged:
+            self._logged = reached
+            log.info(
+                "block %d: %s %s", block.number, data(progress.contract), progress.text(stored)
+            )
 
     async def obey(self, order: SpreadContract | ExemptContract) -> None:
         """Carry out an operator's `order`, and wait until it is durable. Raises Rejected, Unavailable."""
@@ -145,7 +168,3 @@ class MasterSpreading:
             log.info(
                 "%s will be spread over all shards, because %s", data(contract.recipient), reason
             )
-
-
-def _milestone(progress: Spreading) -> tuple[bytes, Stage, tuple[int, int]]:
-    return progress.contract, progress.stage, milestone(progress.percent, progress.copied)

@@ -9,6 +9,7 @@ in the pool whose accounts belong to the new half are passed on to it.
 import asyncio
 import contextlib
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from typing import Any, Final, Protocol
 
 from cluster.disk.leveldb import LevelDBStore
@@ -16,6 +17,7 @@ from cluster.metrics.slave_meter import SlaveMeter
 from cluster.runtime.driver import Driver, clock_ahead_ms, now_ms
 from cluster.slave.open_shard import OpenShard
 from quarkparsec.chain.genesis import Genesis
+from quarkparsec.chain.live_spreading import Spreading
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.operator_limits import DEFAULT_LIMITS, Limits
 from quarkparsec.primitives.effects import Tick
@@ -46,7 +48,9 @@ from quarkparsec.shard.states import (
     Replaying,
 )
 from quarkparsec.shard.txpool.starvation import StarvationDetector
+from quarkparsec.state.storage_size import estimate_slot_count
 from quarkparsec.types import Epoch, ShardId
+from quarkparsec.wire.autopilot import StorageSize
 from quarkparsec.wire.epoch import FromShard
 from quarkparsec.wire.health import ReplicaReport, ReplicaStage
 from quarkparsec.wire.lanes import LaneMessages
@@ -114,6 +118,8 @@ class LeaderShard(OpenShard):
         """Whether the shard has applied every block that an earlier leader has committed."""
         self._overdue_epoch = 0
         """The last block for which `try_to_reach` has waited in vain."""
+        self._estimate: tuple[Epoch, StorageSize | None] = Epoch(0), None
+        """The last result of `_spreading_size`, and the block for which it holds."""
         is_alone = len(group.replicas) == 1
         self.leader: Final = None if is_alone else lead(self.machine, store, group)
         """Copies the machine's writes; None if this is the only replica."""
@@ -154,16 +160,42 @@ class LeaderShard(OpenShard):
         next_block_ms = 0 if head.since_ms is None else head.since_ms + self._genesis.min_epoch_ms
         starving = self.starvation.poll(now_ms(), head.base_fee, next_block_ms)
         epoch = max(self.complete_until, self.machine.coming_head.epoch)
-        held_bytes = size_bytes = 0
+        held_bytes, size_bytes, spreading_size = 0, 0, None
         with contextlib.suppress(Corrupt, Unavailable):  # the shard's machine reports a bad disk
             size_bytes = self.store.size_bytes()
             if head.rules is not None and head.rules.members:
                 held_bytes = unfinalized_bytes(self.store.snapshot(), self.store.size_bytes)
+            spreading_size = self._spreading_size()
         attached = () if self.leader is None else self.leader.attached(now_ms())
         load = size_bytes, self.machine.pool.runnable_by_half(head.base_fee, self.shard_count)
         return ReplicaReport(
-            self.shard_id, ReplicaStage.LEADING, epoch, "", starving, held_bytes, *load, attached
+            self.shard_id,
+            ReplicaStage.LEADING,
+            epoch,
+            "",
+            starving,
+            held_bytes,
+            *load,
+            attached,
+            spreading_size=spreading_size,
         )
+
+    @cached_property
+    def _spreading_step(self) -> Spreading | None:
+        """The spreading step in the shard's last block. It is read once, and then each commit replaces it."""
+        block = self.blocks().block(self.state.head)
+        return block.legs.spreading if block else None
+
+    def _spreading_size(self) -> StorageSize | None:
+        """Estimate the size of the contract that is being spread; None if this shard has none. Raises Corrupt,
+        PrunedHistory."""
+        if (step := self._spreading_step) is None:
+            return None
+        if self._estimate[0] != self.state.head:
+            slots = estimate_slot_count(self.store.snapshot(), step.contract)
+            size = None if slots is None else StorageSize(step.contract, slots)
+            self._estimate = self.state.head, size
+        return self._estimate[1]
 
     def close(self) -> None:
         if isinstance(state := self.machine.state, Crossing):
@@ -263,6 +295,7 @@ class LeaderShard(OpenShard):
         """
         if isinstance(effect, BlockCommitted):
             before_ms, self._counted_ms = self._counted_ms, self.driver.worked_ms
+            self._spreading_step = effect.block.legs.spreading
             if not self._genesis.development:  # whose blocks can be undone
                 self.recent.add(effect.block, effect.receipts)
             if effect.block.entries:

@@ -78,19 +78,24 @@ class Spreading(NamedTuple):
         """The stage of a spreading that is under way, as operators see it."""
         return STAGE_NAMES[not self.is_plain]
 
-    @property
-    def percent(self) -> int:
-        """The progress of the stage, estimated from the cursor: most slots are hashes, and so evenly distributed."""
-        return (int.from_bytes(self.cursor) + 1) * 100 >> 8 * SLOT_BYTES
+    def percent(self, stored: int | None) -> int:
+        """Return the progress of the stage under way, from 0 to 99. `stored` is the estimated number of slots in the
+        contract's own storage, or None if that isn't known yet."""
+        if stored is None:
+            return 0
+        done, total = (
+            (self.copied, stored) if self.is_plain else (self.copied - stored, self.copied)
+        )
+        return min(99, max(0, 100 * done // max(1, total)))
 
-    @property
-    def text(self) -> str:
-        """The progress as the rest of a sentence that begins with the contract's address."""
-        slots = counted(self.copied, "slot")
+    def text(self, stored: int | None) -> str:
+        """Return the progress as the rest of a sentence that begins with the contract's address. `stored` is the
+        estimated number of slots in its own storage, or None."""
+        percent, slots = self.percent(stored), counted(self.copied, "slot")
         if self.is_plain:
-            return f"is being copied to all shards: {self.percent} % done, {slots} so far"
+            return f"is being copied to all shards: {percent} % done, {slots} so far"
         if self.stage is Stage.CLEARING:
-            return f"is spread, and its old storage is being cleared: {self.percent} % done"
+            return f"is spread, and its old storage is being cleared: {percent} % done"
         return f"is spread: {slots} moved" if self.stage is Stage.DONE else "can't be spread"
 
     def shard(self, shard_count: int) -> ShardId:
@@ -123,14 +128,6 @@ class Spreading(NamedTuple):
                     rlp.scalar(quota),
                 )
         raise InvalidInput("the record of a contract's spreading is malformed")
-
-
-def milestone(percent: int, copied: int) -> tuple[int, int]:
-    """Return a value that changes whenever a stage's progress is worth a line for the operator.
-
-    The `percent` stands still while the cursor passes an array, so the `copied` slots count, too.
-    """
-    return percent // 10, copied // 10_000
 
 
 def step_for(step: Spreading | None, shard_id: ShardId, shard_count: int) -> Spreading | None:

@@ -23,6 +23,7 @@ stored            reads and checks its rows
 history           what each row held in earlier epochs
 view              the state after an epoch, for readers
 proof             accounts with their Merkle proofs
+storage_size      estimates how many slots a contract has
 saved_tries       copy-on-write versions of the tries, for proofs of earlier states
 rewinding         restores the state of an earlier epoch from the history
 first_state       the state after the chain's first block, from which replays start

@@ -85,6 +85,17 @@ class CopyView(Struct, frozen=True, array_like=True):
     """Why the autopilot has begun the move; "" if somebody else has."""
 
 
+class StorageSize(Struct, frozen=True, array_like=True):
+    """The estimated number of slots in the own storage of a contract that is being spread."""
+
+    contract: Recipient
+    slots: int
+
+    def slots_of(self, contract: Recipient) -> int | None:
+        """Return the estimate if it is about `contract`, and otherwise None."""
+        return self.slots if contract == self.contract else None
+
+
 class SpreadingView(Struct, frozen=True, array_like=True):
     """What only the master knows about the spreading of existing contracts. The root chain has the progress."""
 
@@ -96,6 +107,8 @@ class SpreadingView(Struct, frozen=True, array_like=True):
     exempt: tuple[Recipient, ...] = ()
     walked: tuple[Recipient, ...] = ()
     """The latest contracts that calls have walked, and that the node therefore doesn't spread by itself."""
+    size: StorageSize | None = None
+    """The last estimate from the shard of the contract that is being spread."""
 
 
 class AutopilotView(Struct, frozen=True, array_like=True):

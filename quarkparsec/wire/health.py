@@ -13,7 +13,7 @@ from typing import Literal
 from msgspec import Struct
 
 from quarkparsec.types import Recipient, ShardId
-from quarkparsec.wire.autopilot import AutopilotView
+from quarkparsec.wire.autopilot import AutopilotView, StorageSize
 from quarkparsec.wire.epoch import CountField
 from quarkparsec.wire.load import CoreUse, GatewayUse
 from quarkparsec.wire.queries import BusMessage
@@ -71,6 +71,8 @@ class ReplicaReport(Struct, frozen=True, array_like=True, rename={"reason": "wor
     """If it leads: the slaves whose replicas count for its quorum. Earlier releases don't say."""
     progress: CountField | None = None
     """If it doesn't work: a number that grows while it is copied or catches up. None if the slave can't tell."""
+    spreading_size: StorageSize | None = None
+    """If it leads, and has the contract that is being spread: the size of that."""
 
 
 class DiskState(Struct, frozen=True, array_like=True):
@@ -260,6 +262,14 @@ class ClusterHealth(BusMessage, frozen=True, tag="Attendance"):
         return [
             process for process in self.processes if process.upkeep.has_backup_setting is False
         ]
+
+    def stored_slots(self, contract: Recipient) -> int | None:
+        """Return the estimated slots in the own storage of `contract`, which is being spread; None if its shard
+        hasn't reported any."""
+        size = (
+            self.autopilot.spreading.size if self.autopilot and self.autopilot.spreading else None
+        )
+        return size.slots_of(contract) if size else None
 
     def free_bytes(self, process: ProcessView) -> int | None:
         """Return the free space of a process. For one that is disconnected, others on its host know better."""

@@ -4,7 +4,7 @@ import pytest
 
 from quarkparsec.chain.block import ShardSummary
 from quarkparsec.chain.legs import NO_LEGS, Legs
-from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading, Stage, milestone
+from quarkparsec.chain.live_spreading import QUOTA_MAX, Spreading, Stage
 from quarkparsec.codec import rlp
 from quarkparsec.errors import InvalidInput
 from quarkparsec.root.blocks import divide
@@ -50,11 +50,27 @@ def test_a_split_gives_the_record_to_the_half_with_the_contract():
 
 
 def test_the_progress_has_words():
-    assert HALFWAY.text == "is being copied to all shards: 50 % done, 1,200 slots so far"
+    assert HALFWAY.text(2_400) == "is being copied to all shards: 50 % done, 1,200 slots so far"
 
 
 @pytest.mark.parametrize(
-    ("percent", "copied", "is_news"), [(9, 9_999, False), (10, 32, True), (0, 10_000, True)]
+    ("stage", "stored", "percent"),
+    [
+        (Stage.COPYING, None, 0),
+        (Stage.COPYING, 12_000, 10),
+        (Stage.COPYING, 1_100, 99),
+        (Stage.COPIED, 1_200, 99),
+        (Stage.COPIED, 0, 99),
+        (Stage.CLEARING, None, 0),
+        (Stage.CLEARING, 1_300, 0),
+        (Stage.CLEARING, 300, 75),
+        (Stage.CLEARING, 0, 99),
+    ],
 )
-def test_progress_is_reported_by_its_percent_or_by_its_slots(percent, copied, is_news):
-    assert (milestone(percent, copied) != milestone(0, 32)) == is_news
+def test_the_percentage_compares_the_copied_slots_with_the_stored_ones(stage, stored, percent):
+    assert HALFWAY._replace(stage=stage).percent(stored) == percent
+
+
+@pytest.mark.parametrize("stage", Stage)
+def test_a_contract_without_slots_has_a_percentage(stage):
+    assert HALFWAY._replace(stage=stage, copied=0).percent(0) == 0

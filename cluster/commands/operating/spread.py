@@ -11,7 +11,6 @@ from cluster.command_line.command import Command, confirm
 from cluster.command_line.options import Account, data_dir_option
 from cluster.commands.operating.reshard import POLL_S, read_status_with_retries
 from cluster.local.directory.admin_port import admin_client, ask_admin, ask_status
-from quarkparsec.chain.live_spreading import milestone
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus
@@ -85,7 +84,7 @@ async def _spread(contract: str, data_dir: Path) -> None:
         current = Spreadings.read(await admin.call("admin_spreadContract", contract)).current
         shown = None
         while current and current.contract == contract:
-            news = current.stage, milestone(current.percent, current.slots), current.waits_for
+            news = current.stage, current.percent // 10, current.waits_for
             if news != shown:
                 click.echo(_progress_line(current))
             await asyncio.sleep(POLL_S)

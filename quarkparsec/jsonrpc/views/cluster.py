@@ -178,12 +178,13 @@ def spreadings(head: RootBlock, cluster: ClusterView) -> answers.Spreadings:
     autopilot, current = cluster.cluster_health.autopilot, None
     reported = (autopilot and autopilot.spreading) or SpreadingView()
     if (progress := head.spreading_under_way) is not None:
+        stored = cluster.cluster_health.stored_slots(progress.contract)
         current = answers.CurrentSpreading(
             contract=data(progress.contract),
             stage=progress.stage_name,
-            percent=progress.percent,
+            percent=progress.percent(stored),
             slots=progress.copied,
-            text=progress.text,
+            text=progress.text(stored),
             reason=reported.reason if reported.contract == progress.contract else None,
             waits_for=_awaited_by(progress, cluster),
         )

@@ -29,12 +29,13 @@ from quarkparsec.root.live_spreading import Spreader
 
 def can_go_on(spreader, head, shards, honest=Spreader.can_go_on):
     now = head.spreading_under_way
-    is_held = now and now.percent >= 30 and os.path.exists(f"{__file__}.{now.stage.name.lower()}")
+    is_held = now and now.cursor >= bytes([102]) and os.path.exists(f"{__file__}.{now.stage.name.lower()}")
     return not is_held and honest(spreader, head, shards)
 
 Spreader.can_go_on = can_go_on
 """
-"""Pauses the master in the middle of each stage for which a file exists."""
+"""Pauses the master in each stage for which a file exists, once the cursor has passed 40 % of all possible slots. If
+slots are hashes, the estimated percentage is then well above 30."""
 
 
 class Token:
@@ -113,13 +114,13 @@ def has_reached(cluster, stage):
     return now["stage"] == stage and int(now["percent"], 16) >= 30
 
 
-def launcher_with_brake(folder):
+def launcher_with_brake(folder, brake=BRAKE):
     """The launcher gives its processes a path of its own, so a wrapper of Python adds the folder."""
     python, launcher = folder / "python", folder / "launch"
     program = (
         f"import sys; sys.executable = '{python}'; from cluster.local.launcher import main; main()"
     )
-    (folder / "sitecustomize.py").write_text(BRAKE)
+    (folder / "sitecustomize.py").write_text(brake)
     python.write_text(f'#!/bin/sh\nPYTHONPATH={folder}:{ROOT} exec {sys.executable} "$@"\n')
     launcher.write_text(f'#!/bin/sh\nexec {python} -c "{program}" "$@"\n')
     for script in (python, launcher):

@@ -30,7 +30,13 @@ from tests.system.followers.clusters import (
     head_of,
     pay_at,
 )
-from tests.system.followers.spreading import HOLDERS, Token, has_reached, launcher_with_brake
+from tests.system.followers.spreading import (
+    BRAKE,
+    HOLDERS,
+    Token,
+    has_reached,
+    launcher_with_brake,
+)
 from tests.system.processes.failover import leader, replace_leader
 from tests.system.processes.operator import Operator
 from tests.system.processes.running_cluster import RunningCluster
@@ -164,6 +170,33 @@ def test_a_full_disk_of_a_slave_pauses_the_spreading(tmp_path):
             filler.unlink()
             wait_for(lambda: now() is None, "it doesn't go on")
             assert "part" in coin.check(producer, head_of(producer))["storageProof"][0]
+
+
+def test_the_percentage_of_an_array_is_right_on_a_follower_and_after_a_restart(tmp_path):
+    array, length = "0x" + "a1" * 20, 4_000
+    account = {"code": "0x00", "storage": {hex(slot): "0x1" for slot in range(length)}}
+    alloc = json.loads(DEVNET.read_bytes())["alloc"] | {array: account}
+    flags = devnet_with(tmp_path, alloc=alloc, live_spreading=True)
+    halfway = BRAKE.replace("bytes([102])", f"({length // 2}).to_bytes(32)")
+    brakes = {stage: tmp_path / f"sitecustomize.py.{stage}" for stage in ("copying", "clearing")}
+    for brake in brakes.values():
+        brake.touch()
+
+    def is_halfway(cluster, stage):
+        now = cluster.rpc("qp_getCluster")["spreading"]["current"]
+        return now and now["stage"] == stage and 45 <= int(now["percent"], 16) <= 65
+
+    launcher = launcher_with_brake(tmp_path, halfway)
+    with cluster_in(tmp_path, "producer", *flags, installed=launcher) as producer:
+        Operator(producer).request("admin_spreadContract", array)
+        wait_for(partial(is_halfway, producer, "copying"), "the copying isn't shown")
+        brakes["copying"].unlink()
+        pay_at(producer)
+        wait_for(partial(is_halfway, producer, "clearing"), "the clearing isn't shown")
+    with producer, follower_of(producer, tmp_path) as follower:
+        catch_up(follower, producer)
+        for cluster in (producer, follower):
+            wait_for(partial(is_halfway, cluster, "clearing"), "the percentage is lost")
 
 
 def replace_shard_leader(cluster, shard_id):
