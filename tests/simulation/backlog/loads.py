@@ -17,7 +17,7 @@ from tests.simulation.scenery import genesis_of
 from tests.simulation.wallet import TIP, wallets
 
 SHARD_COUNT = 8
-USERS = 1_400
+USERS = 2_400
 """In each shard."""
 GAS_LIMIT = 4_000_000
 """An eighth of the usual one, because a call takes eight times as long here (`world`)."""
