@@ -34,7 +34,7 @@ WALKED: Final = (
 @click.option(
     "--exempt/--no-exempt",
     default=None,
-    help="Keep the node from spreading the contract, or allow that again.",
+    help="Never spread the contract, not even on request, or allow that again.",
 )
 @click.option("--yes", "-y", is_flag=True, help="Don't ask, even in a terminal.")
 @data_dir_option
