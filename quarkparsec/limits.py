@@ -116,7 +116,8 @@ RESUBMISSION_MS: Final = 600_000
 # --- state
 
 TRIE_CACHE_NODES_MAX: Final = 400_000
-"""Encoded trie nodes that a shard caches: about 200 MB, the upper levels of some million accounts."""
+"""Encoded trie nodes that a shard caches: about 200 MB. Blocks put no leaves there, so these are all branches of a
+million keys."""
 
 CODE_CACHE_MAX: Final = 1_000
 """Contract codes that a shard caches: 24 MB if all had the largest size (EIP-170)."""

@@ -3,6 +3,9 @@
 It reads no store. It goes down all tries at once, and *wants* the stored nodes of the next level from its caller.
 When every change has its place, it goes up again, and encodes and hashes each changed node once.
 
+Most nodes are leaves. A change that comes with its key's old value needs no stored leaf: the kernel encodes that
+again, and the hash in the parent proves it right. So leaves needn't be cached, and are hardly ever read.
+
 In memory there are no extensions: they are unfolded into branches with one child, and `_settle` folds such branches
 again. A `Node` is a place in a trie, so it never moves, and knows what was stored there.
 """
@@ -86,6 +89,9 @@ class Change(Record):
     key: int
     value: int
     value_size: int
+    old_value: int
+    old_value_size: int
+    """0 if the key is new, or its old value is unknown."""
     reached: int
     """The index of the deepest node that the change has reached."""
 
@@ -95,7 +101,8 @@ class Forest(Record):
 
     keys: Buffer = sized(2**24)
     references: Buffer = sized(2**24)
-    """The rows of the wanted nodes, and the references to them. In the end, those of the new nodes."""
+    """The rows of the wanted nodes, and the references to them. In the end, those of the new nodes; the
+    reference of a node that needn't be cached is None."""
     encodings: Buffer = sized(2**25)
     """The new nodes. None follows for each further key, whose row is deleted."""
     roots: Buffer = sized(2**21)
@@ -122,9 +129,10 @@ class Forest(Record):
 
     @entry
     def begin(self, tries: Bytes, are_words: bool, makes_deltas: bool) -> int:
-        """Take [[prefix, reference to the root, {key: value}], …]. Returns the number of wanted nodes.
+        """Take [[prefix, reference to the root, {key: value}, old values], …]. Returns the number of wanted nodes.
 
-        An empty value deletes its key. If the values `are_words`, the leaves get their RLP.
+        An empty value deletes its key. The old values have the order of the keys, or are an empty list.
+        If the values `are_words`, the leaves get their RLP.
         """
         self._heap.size, self._stack.size, self._input.position = 1, 0, 0
         self._makes_deltas, self._deletes, self._pending_count = makes_deltas, False, 0
@@ -138,9 +146,14 @@ class Forest(Record):
             self._nodes[root].prefix = self._heap.size
             self._heap.add_string(self._input.item(tries))
             reference = self._keep(self._input.item(tries))
+            first = self._pending_count
             for _ in range(self._input.count(tries)):
                 key = self._input.item(tries)
                 self._add_change(root, key, self._input.item(tries), are_words)
+            for index in range(self._input.count(tries)):
+                change = self._changes[first + index]
+                change.old_value = self._heap.size
+                change.old_value_size = self._keep_value(self._input.item(tries), are_words)
             if self._heap.data[reference] == RLP_HASH:
                 self._open(root, reference)
         return self._advance()
@@ -174,11 +187,16 @@ class Forest(Record):
         hash_into(heap.take(_KEY_BYTES), key)
         if not value:
             self._deletes = True
-        elif is_word:
+        change.value_size, change.old_value_size = self._keep_value(value, is_word), 0
+
+    def _keep_value(self, value: Bytes, is_word: bool) -> int:
+        """Copy `value` to the heap as a leaf has it, and return its size there."""
+        heap, start = self._heap, self._heap.size
+        if is_word and len(value) > 0:
             heap.add_string(value)
         else:
             heap.add(value)
-        change.value_size = heap.size - change.value
+        return heap.size - start
 
     def _advance(self) -> int:
         """Push all pending changes down. Returns the number of nodes that are wanted next; 0 once the batch is
@@ -203,7 +221,10 @@ class Forest(Record):
         key, node = self._key_at(change.key), self._nodes[change.reached]
         while node.kind != _WANTED:
             if node.kind == _BRANCH:
-                change.reached = self._child(node, nibble_of(key, node.depth), change.key)
+                nibble = nibble_of(key, node.depth)
+                if change.old_value_size and node.children[nibble] < 0:
+                    self._try_old_leaf(node, nibble, change)
+                change.reached = self._child(node, nibble, change.key)
                 node = self._nodes[change.reached]
             elif node.kind == _LEAF and self._key_at(node.key) != key:
                 leaf = self._push_down(node)
@@ -213,6 +234,22 @@ class Forest(Record):
                 node.value, node.value_size = change.value, change.value_size
                 return True
         return False
+
+    def _try_old_leaf(self, branch: Node, nibble: int, change: Change) -> None:
+        """Open a branch's untouched child if it is the leaf with the old value of `change`."""
+        heap, start, reference = self._heap, self._heap.size, -branch.children[nibble]
+        if heap.data[reference] != RLP_HASH:
+            return
+        add_path(heap, self._key_at(change.key), branch.depth + 1, _KEY_NIBBLES, True)
+        heap.add_string(heap.data[change.old_value : change.old_value + change.old_value_size])
+        heap.wrap(RLP_LIST, start)
+        if not self._has_hash(heap.since(start), reference):
+            heap.size = start
+            return
+        index = self._new_node(branch.depth + 1, branch.prefix, change.key)
+        branch.children[nibble], leaf = index, self._nodes[index]
+        leaf.old_reference, leaf.old_encoding = reference, start
+        self._unfold(leaf, start)
 
     def _child(self, branch: Node, nibble: int, key: int) -> int:
         """Return the index of a branch's child, which gets a node if it has none. `key` leads there."""
@@ -329,7 +366,7 @@ class Forest(Record):
             self._settle_children(node)
         stack.wrap(RLP_LIST, start)
         if stack.size - start >= _KEY_BYTES or not node.depth:  # a root is never inline
-            self._write(node, start)
+            self._write(node, start, end.kind != _LEAF or not node.depth)
 
     def _settle_children(self, branch: Node) -> None:
         for nibble in range(16):
@@ -342,13 +379,16 @@ class Forest(Record):
                 self._stack.add_byte(RLP_STRING)
         self._stack.add_byte(RLP_STRING)
 
-    def _write(self, node: Node, start: int) -> None:
+    def _write(self, node: Node, start: int, is_cached: bool) -> None:
         """Report the encoding at `start` in the stack as a node's row, and replace it by the reference to it."""
         stack, size = self._stack, self._stack.size - start
         self._append_key(self.keys, node)
         self.encodings.append(stack.since(start))
         stack.replace_by_hash(start)
-        self.references.append(stack.since(start))
+        if is_cached:
+            self.references.append(stack.since(start))
+        else:
+            self.references.append_none()
         node.is_written = True
         if node.old_encoding:
             encoded = self.encodings.since(self.encodings.size - size)

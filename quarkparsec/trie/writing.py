@@ -31,6 +31,9 @@ class TrieChanges(NamedTuple):
     root: Hash32
     values: Mapping[bytes, bytes | None]
     """The new values, by their keys before hashing. None deletes a key."""
+    old_values: Sequence[bytes | None] = ()
+    """The present values in the same order, if they are known. They save reading the leaves, and a wrong one does no
+    harm."""
 
 
 class OldNodes(NamedTuple):
@@ -80,10 +83,10 @@ class TrieWriter:
             halves = tries[:middle], tries[middle:]
             found = [self._update(half, are_words=are_words, is_piece=False) for half in halves]
             return found[0] + found[1]
-        ((prefix, root, values),) = tries
+        ((prefix, root, values, old_values),) = tries
         items = list(values.items())
-        for half_of_items in (items[: count // 2], items[count // 2 :]):
-            piece = TrieChanges(prefix, root, dict(half_of_items))
+        for part in (slice(count // 2), slice(count // 2, None)):
+            piece = TrieChanges(prefix, root, dict(items[part]), old_values[part])
             (root,) = self._update([piece], are_words=are_words, is_piece=True)
         return [root]
 
@@ -92,8 +95,8 @@ class TrieWriter:
     ) -> list[Hash32]:
         packed = msgpack.encode(
             [
-                (prefix, EMPTY if root == EMPTY_TRIE_ROOT else hash_reference(root), values)
-                for prefix, root, values in tries
+                (prefix, EMPTY if root == EMPTY_TRIE_ROOT else hash_reference(root), *values)
+                for prefix, root, *values in tries
             ]
         )
         with borrowed(Forest) as forest:
@@ -102,7 +105,9 @@ class TrieWriter:
             while wanted:
                 wanted = self._supply_nodes(forest)
             keys, encodings = unpacked(forest.keys), unpacked(forest.encodings)
-            self._cache.put_all(dict(zip(unpacked(forest.references), encodings, strict=False)))
+            nodes = dict(zip(unpacked(forest.references), encodings, strict=False))
+            nodes.pop(None, None)
+            self._cache.put_all(nodes)
             old = [*map(unpacked, (forest.old_keys, forest.old_names, forest.old_forms))]
             is_first = [key not in self.rows for key in old[0]] if is_piece else None
             for collected, new in zip(self.old, old, strict=False):

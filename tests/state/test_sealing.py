@@ -1,12 +1,18 @@
 """Sealing turns changes into rows: what is deleted, and what the history records."""
 
-from quarkparsec.primitives.store import MemoryStore, prefix_stop
+from quarkparsec.primitives.store import MemoryStore, Overlay, prefix_stop
 from quarkparsec.state.sealing import Sealing
 from quarkparsec.state.shard_state import ShardState
 from quarkparsec.state.stored import read_head
-from quarkparsec.state.tables import STORAGE_NODE, account_key, storage_key, storage_node_prefix
+from quarkparsec.state.tables import (
+    ACCOUNT_NODE,
+    STORAGE_NODE,
+    account_key,
+    storage_key,
+    storage_node_prefix,
+)
 from quarkparsec.state.working_state import WorkingState
-from quarkparsec.trie.nodes import NodeCache
+from quarkparsec.trie.nodes import Leaf, NodeCache, decode
 from quarkparsec.types import home_key
 from quarkparsec.wire.borrowing import EntryCopy
 from tests.state.model import ModelEntry, fresh_store, reference_root
@@ -67,3 +73,19 @@ def test_the_history_records_the_values_of_deleted_slots() -> None:
     held = {slot_: sealing.before[storage_key(OWNER, slot_)] for slot_ in WORDS}
     assert held == {slot_: word.to_bytes(26, "big") for slot_, word in WORDS.items()}
     assert sealing.before[account_key(OWNER)] == store.get(account_key(OWNER))
+
+
+def test_changed_words_and_accounts_are_sealed_without_reading_their_leaves() -> None:
+    store, _ = stored()
+    working = working_on(ShardState(store, SHARD_ID, GENESIS_HASH, history=1, archive=False))
+    working.journal.begin_transaction(FRAME_KEY)
+    for slot_ in WORDS:
+        working.journal.set_storage(OWNER, slot_, 5)
+    nodes = store.scan(ACCOUNT_NODE, prefix_stop(STORAGE_NODE))
+    leaves = [key for key, node in nodes if isinstance(decode(node), Leaf)]
+    assert len(leaves) == 2 * len(WORDS) + 2
+    sealing = Sealing(Overlay(store, dict.fromkeys(leaves)), NodeCache())
+    root, _ = sealing.run(read_head(store).root, working.changes())
+    changed = ModelEntry(home_key(OWNER), 0, 1, storage=dict.fromkeys(WORDS, 5))
+    neighbour = ModelEntry(home_key(NEIGHBOUR), 1, 1, b"", WORDS)
+    assert root == reference_root({OWNER: changed, NEIGHBOUR: neighbour})

@@ -30,12 +30,22 @@ class Tries:
     def __init__(self, cache_nodes=1_000):
         self.rows, self.cache = {}, NodeCache(cache_nodes)
         self.oracles = {prefix: HexaryTrie({}) for prefix in PREFIXES}
+        self.values, self.reads = {}, []
 
-    def update(self, changes, are_words=False):
-        writer, before = TrieWriter(self.rows.get, self.cache), dict(self.rows)
+    def read(self, key):
+        self.reads.append(self.rows.get(key))
+        return self.rows.get(key)
+
+    def update(self, changes, are_words=False, tell=None):
+        """`tell`: turns a key's old value into what the writer is told. By default, it is told nothing."""
+        writer, before = TrieWriter(self.read, self.cache), dict(self.rows)
         tries = [TrieChanges(at, self.oracles[at].root_hash, changes[at]) for at in changes]
+        for index, trie in enumerate(tries):
+            old = [self.values.get((trie.prefix, key)) for key in trie.values]
+            tries[index] = trie._replace(old_values=[*map(tell, old)] if tell else ())
+            self.values |= {(trie.prefix, key): value for key, value in trie.values.items()}
         roots, expected = writer.update(tries, are_words=are_words), dict(before)
-        for prefix, root, values in tries:
+        for prefix, root, values, _ in tries:
             leaves = {
                 keccak(key): rlp.encode_bytes(value) if value and are_words else value
                 for key, value in values.items()
@@ -71,13 +81,18 @@ def random_changes(dice, keys, deleted_share):
     }
 
 
+def truthfully(old):
+    return old
+
+
 def play(seed):
     dice = random.Random(seed)
     tries, are_words = Tries(dice.choice((0, 1_000))), dice.random() < 0.5
     keys = dice.sample(CLOSE, dice.choice((2, 3, 12))) + NUMBERS[: dice.choice((0, 0, 1, 30))]
     for _ in range(8):
         share, prefixes = dice.choice((0, 0.5, 0.9, 1)), dice.sample(PREFIXES, dice.randint(1, 3))
-        tries.update({at: random_changes(dice, keys, share) for at in prefixes}, are_words)
+        tell = dice.choice((None, truthfully, lambda old: dice.choice((old, old, None, b"\1"))))
+        tries.update({at: random_changes(dice, keys, share) for at in prefixes}, are_words, tell)
 
 
 @in_both_modes
@@ -86,6 +101,19 @@ def test_random_updates_agree_with_both_oracles(mode, first):
     with mode(Forest):
         for seed in range(first, first + 10):
             play(seed)
+
+
+@in_both_modes
+@pytest.mark.parametrize("are_words", [False, True])
+def test_with_old_values_a_cache_of_only_branches_saves_all_reads(mode, are_words):
+    tries, keys = Tries(), NUMBERS[:200]
+    with mode(Forest):
+        for value in (b"\1", b"\x80" * 32, b"\2"):
+            tries.update({b"t": dict.fromkeys(keys, value)}, are_words, truthfully)
+        assert not tries.reads
+        assert len(tries.cache) == len(tries.rows) - len(keys)
+        tries.update({b"t": dict.fromkeys(keys, b"\3")}, are_words)
+        assert len(tries.reads) == len(keys)
 
 
 def test_inline_nodes_are_opened_merged_and_written(monkeypatch):
