@@ -71,6 +71,10 @@ states from those, and until then they may still open the database."""
 COLLECTED_FEES: Final = 7
 """The revision from which the rules can pay the base fee to the coinbase (`collect_base_fee`)."""
 
+SAVED_GENERATIONS: Final = 7
+"""The revision from which a shard's saved tries are grouped into generations (`state.saved_tries`). Earlier releases
+can neither find nor delete those."""
+
 LATEST_REVISION: Final = COLLECTED_FEES
 """The revision to which this release upgrades a chain."""
 

@@ -54,7 +54,7 @@ def prove(
         return _prove(snapshot, NodeCache(PROOF_CACHE_NODES_MAX), head, head, recipient, slots)
     refusal = f"proofs for block {then.epoch} are no longer available"
     for saved in takewhile(partial(_is_near, snapshot, then), saved_roots(snapshot, then.epoch)):
-        nodes = SavedNodes(snapshot, PROOF_CACHE_NODES_MAX)
+        nodes = SavedNodes(snapshot, PROOF_CACHE_NODES_MAX, saved.epoch)
         try:
             return _prove(snapshot, nodes, saved, then, recipient, slots)
         except Damaged:

@@ -55,7 +55,7 @@ def rewind_state(reader: Reader, nodes: NodeCache, now: Hash32, then: StateHead)
         present = reader.get(account_key(recipient))
         batch |= _rewind_storage(reader, nodes, recipient, present, leaves, values)
     for later in epochs_with_saved_nodes(reader, then.epoch + 1):
-        batch |= saved_trie_deletions(*later)
+        batch |= saved_trie_deletions(later)
     batch |= _rewind_accounts(reader, nodes, now, then, values)
     return batch | values | {HEAD_KEY: then.encode()}
 

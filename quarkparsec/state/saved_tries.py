@@ -5,9 +5,14 @@ each *period* of so many changes, the tries are *saved*: from then on, a node is
 overwritten. A proof begins at the next saved trie, and undoes at most one period. A shard that has changed little
 saves nothing.
 
-    SAVED_ROOT   epoch              → the state root that was saved after it
-    OLD_NODE     hash prefix, epoch → a node that this epoch has overwritten, or a delta
-    OLD_NODES    epoch              → those hash prefixes
+    SAVED_ROOT   epoch                          → the state root that was saved after it
+    GENERATION   generation, hash prefix, epoch → a node that this epoch has overwritten, or a delta
+    OLD_NODES    epoch, generation              → those hash prefixes
+    OLD_NODE     hash prefix, epoch             → the same as GENERATION, in blocks before revision 7 of the rules
+
+The copies are half of all that a busy shard stores. In the order of their hashes alone, LevelDB would rewrite old
+ones whenever it merges new ones. So they are grouped into *generations*, each named by its first epoch, and a search
+goes through the generations in turn. Before revision 7, the name is empty.
 
 Most copies are branches of half a kilobyte, in which one child has changed. So three in four of those are *deltas*
 (`trie.writing`), which lead back from the node that has taken their place. That node is copied in its turn when it is
@@ -17,6 +22,7 @@ Nothing commits to these rows, and replicas may have different ones. A node is f
 lead to its root. So a missing row can make a proof unavailable, but never wrong.
 """
 
+from bisect import bisect
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from functools import reduce
@@ -29,6 +35,7 @@ from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.stored import StateHead
 from quarkparsec.state.tables import (
     EPOCH_BYTES,
+    GENERATION,
     OLD_NODE,
     OLD_NODES,
     SAVED_ROOT,
@@ -44,6 +51,19 @@ PERIOD_BYTES: Final = 2**16
 """The changed keys of one period: 3,000 accounts or 1,200 slots. A longer one copies fewer nodes near the roots, but
 makes proofs slower."""
 
+GENERATION_BYTES: Final = 2**25
+"""The copies of one generation: some seconds of full load. A larger one takes more compactions, and a smaller one
+makes proofs of old states slower."""
+
+
+class CopiedNodes(NamedTuple):
+    """The nodes that one epoch has copied."""
+
+    epoch: Epoch
+    generation: bytes
+    names: bytes
+    """The concatenated hash prefixes."""
+
 
 class Saving(NamedTuple):
     """What one epoch adds to the saved tries."""
@@ -54,6 +74,9 @@ class Saving(NamedTuple):
     """The size of the list of keys that the epoch changed."""
     node_keys: set[bytes]
     """The keys of the nodes that the epoch writes or deletes, and that needn't be copied again in this period."""
+    generation: bytes = b""
+    generation_bytes: int = 0
+    """The size of that generation after the epoch."""
 
 
 class TrieSaver:
@@ -64,9 +87,19 @@ class TrieSaver:
         self._reader: Final = reader
         self._touched: set[bytes] = set()
         """The keys of the nodes that are newer than the last saved trie, and that no delta needs."""
+        self._generation_bytes = 0
+        """The size of the present generation, as far as this process has written it."""
         self._read()
 
-    def saving(self, root: Hash32, epoch: Epoch, size_bytes: int, tries: TrieWriter) -> Saving:
+    def saving(
+        self,
+        root: Hash32,
+        epoch: Epoch,
+        size_bytes: int,
+        tries: TrieWriter,
+        *,
+        has_generations: bool,
+    ) -> Saving:
         """Return the copies of the old nodes that `tries` overwrites in `epoch`. `root` is the state root before the
         epoch, and `size_bytes` the size of its changed keys.
 
@@ -82,14 +115,19 @@ class TrieSaver:
             pairs = zip(old.keys, copies, strict=True)
             copies = [copy for key, copy in pairs if key not in self._touched]
         forms = dict(copies)
-        batch: WriteBatch = {OLD_NODE + name + suffix: form for name, form in forms.items()}
+        generation, filled_bytes = self._generation, self._generation_bytes
+        if not generation or filled_bytes >= GENERATION_BYTES:
+            generation, filled_bytes = suffix if has_generations else b"", 0
+        prefix = _copies_prefix(generation)
+        batch: WriteBatch = {prefix + name + suffix: form for name, form in forms.items()}
         if forms or begins_period:
-            batch[OLD_NODES + suffix] = b"".join(forms)
+            batch[OLD_NODES + suffix + generation] = b"".join(forms)
         if begins_period:
             batch[SAVED_ROOT + encode_epoch(epoch - 1)] = root
         fills_period = size_bytes >= PERIOD_BYTES
         settled = set() if fills_period else tries.rows.keys() - old.needed_keys
-        return Saving(batch, begins_period, size_bytes, settled)
+        filled_bytes += sum(map(len, forms.values()))
+        return Saving(batch, begins_period, size_bytes, settled, generation, filled_bytes)
 
     def commit(self, saving: Saving) -> None:
         """Advance the period, after the rows of `saving` have been written."""
@@ -97,6 +135,7 @@ class TrieSaver:
             self._has_saved, self._size_bytes, self._touched = True, 0, set()
         self._size_bytes += saving.size_bytes
         self._touched |= saving.node_keys
+        self._generation, self._generation_bytes = saving.generation, saving.generation_bytes
 
     def rewound(self) -> None:
         """Reload the current period after the database was rewound. If no trie has been saved yet, the count of
@@ -108,28 +147,26 @@ class TrieSaver:
     def _read(self) -> None:
         last = max((head.epoch for head in saved_roots(self._reader, Epoch(0))), default=None)
         self._has_saved = last is not None
+        generations = () if last is None else _generations_from(self._reader, last + 1)
+        self._generation = max(generations, default=b"")
         self._size_bytes = changes_bytes(self._reader, last or Epoch(0), None, PERIOD_BYTES)
 
 
 class SavedNodes(NodeCache):
-    """A cache that also finds the nodes of saved tries."""
+    """A cache that also finds the replaced nodes of the tries that were saved after `epoch`."""
 
-    __slots__ = ("_reader",)
+    __slots__ = ("_first", "_generations", "_reader")
 
-    def __init__(self, reader: Reader, nodes_max: int) -> None:
+    def __init__(self, reader: Reader, nodes_max: int, epoch: Epoch) -> None:
         super().__init__(nodes_max)
         self._reader = reader
+        self._first = epoch + 1
+        self._generations = [*_generations_from(reader, self._first)]
 
-    def get(self, key: Reference) -> bytes | None:
-        return super().get(key) or self._copied(key)
-
-    def pop(self, key: Reference) -> bytes | None:
-        return super().pop(key) or self._copied(key)
-
-    def _copied(self, reference: Reference) -> bytes | None:
+    def find_replaced(self, reference: Reference) -> bytes | None:
         """Return the saved copy of the node with the hash `reference`, or None. Copies are found by a prefix of the
         hash, so each is verified."""
-        for epoch, form in self._copies(reference[1 : 1 + NAME_BYTES], 0):
+        for epoch, form in self._copies(reference[1 : 1 + NAME_BYTES], self._first):
             with suppress(InvalidInput, IndexError):  # a delta was applied to the wrong node
                 node = self._whole(epoch, form)
                 if hash_reference(keccak(node)) == reference:
@@ -144,9 +181,10 @@ class SavedNodes(NodeCache):
         while form[0] == DELTA:
             deltas.append(form)
             name, key = successor_in(form)
-            later = next(self._copies(name, epoch + 1), None)
-            if later is None:
-                form = self._reader.get(key) or b""
+            form = self._reader.get(key) or b""
+            # Look at the current trie first. A search for a node that has no copy passes all later generations.
+            is_current = keccak(form).startswith(name)
+            if is_current or (later := next(self._copies(name, epoch + 1), None)) is None:
                 break
             epoch, form = later
         return reduce(old_branch, reversed(deltas), form)
@@ -154,9 +192,28 @@ class SavedNodes(NodeCache):
     def _copies(self, name: bytes, first: int) -> Iterator[tuple[Epoch, bytes]]:
         """Yield the saved copies, each with its epoch, of the nodes whose hashes start with `name`, from epoch
         `first` on."""
-        prefix = OLD_NODE + name
-        for key, form in self._reader.scan(prefix + encode_epoch(first), prefix_stop(prefix)):
-            yield decode_epoch(key[-EPOCH_BYTES:]), form
+        suffix = encode_epoch(first)
+        for generation in self._generations[max(0, bisect(self._generations, suffix) - 1) :]:
+            prefix = _copies_prefix(generation) + name
+            for key, form in self._reader.scan(prefix + suffix, prefix_stop(prefix)):
+                yield decode_epoch(key[-EPOCH_BYTES:]), form
+
+
+def _copies_prefix(generation: bytes) -> bytes:
+    return GENERATION + generation if generation else OLD_NODE
+
+
+def _generations_from(reader: Reader, first: int) -> Iterator[bytes]:
+    """Yield, in order, the generations that have the copies of epoch `first` and all later ones."""
+    if (copied := next(epochs_with_saved_nodes(reader, first), None)) is None:
+        return
+    generation = copied.generation
+    while True:
+        yield generation
+        start = prefix_stop(GENERATION + generation) if generation else GENERATION
+        if (row := next(iter(reader.scan(start, prefix_stop(GENERATION))), None)) is None:
+            return
+        generation = row[0][len(GENERATION) :][:EPOCH_BYTES]
 
 
 def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
@@ -165,14 +222,18 @@ def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
         yield StateHead(decode_epoch(key[len(SAVED_ROOT) :]), Hash32(root))
 
 
-def epochs_with_saved_nodes(reader: Reader, first: int) -> Iterator[tuple[Epoch, bytes]]:
-    """Yield each epoch from `first` on that has copied nodes, with the concatenated names of those nodes."""
-    for key, listed in reader.scan(OLD_NODES + encode_epoch(first), prefix_stop(OLD_NODES)):
-        yield decode_epoch(key[-EPOCH_BYTES:]), listed
+def epochs_with_saved_nodes(reader: Reader, first: int) -> Iterator[CopiedNodes]:
+    """Yield what each epoch from `first` on has copied, if anything."""
+    for key, names in reader.scan(OLD_NODES + encode_epoch(first), prefix_stop(OLD_NODES)):
+        rest = key[len(OLD_NODES) :]
+        yield CopiedNodes(decode_epoch(rest[:EPOCH_BYTES]), rest[EPOCH_BYTES:], names)
 
 
-def saved_trie_deletions(epoch: Epoch, listed: bytes) -> WriteBatch:
-    """Return the deletions of the `listed` nodes that `epoch` has copied, and of the root that it has saved."""
-    suffix, starts = encode_epoch(epoch), range(0, len(listed), NAME_BYTES)
-    nodes = [OLD_NODE + listed[start : start + NAME_BYTES] + suffix for start in starts]
-    return dict.fromkeys((*nodes, OLD_NODES + suffix, SAVED_ROOT + encode_epoch(epoch - 1)))
+def saved_trie_deletions(copied: CopiedNodes) -> WriteBatch:
+    """Return the deletions of the nodes that an epoch has `copied`, and of the root that it has saved."""
+    epoch, generation, names = copied
+    prefix, suffix = _copies_prefix(generation), encode_epoch(epoch)
+    starts = range(0, len(names), NAME_BYTES)
+    nodes = [prefix + names[start : start + NAME_BYTES] + suffix for start in starts]
+    lists = OLD_NODES + suffix + generation, SAVED_ROOT + encode_epoch(epoch - 1)
+    return dict.fromkeys((*nodes, *lists))

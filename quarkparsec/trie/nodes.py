@@ -238,6 +238,10 @@ class NodeCache(Cache[Reference, bytes]):
     def __init__(self, nodes_max: int = TRIE_CACHE_NODES_MAX) -> None:
         super().__init__(nodes_max)
 
+    def find_replaced(self, reference: Reference) -> bytes | None:
+        """Return the node with the hash `reference`, whose row has another one by now; None if no copy is kept."""
+        return None
+
 
 class NodeSource:
     """The stored nodes of one trie: inline in their parents, in the cache, or in the store."""
@@ -272,6 +276,8 @@ class NodeSource:
     def _read_checked(self, reference: Reference, path: bytes) -> bytes:
         encoded = self._read(path)
         if encoded is None or hash_reference(keccak(encoded)) != reference:
+            encoded = self._cache.find_replaced(reference)
+        if encoded is None:
             raise Corrupt(f"trie: the node at {path.hex()} doesn't match the hash in its parent")
         return encoded
 

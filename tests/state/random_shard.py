@@ -22,7 +22,7 @@ class Shard:
         self.store = fresh_store(
             {each: ModelEntry(OTHER_KEY, 1, 0, CODES[0], storage) for each in TWINS}
         )
-        self.proofs, self.makes_deltas = {}, True
+        self.proofs, self.makes_deltas, self.has_generations = {}, True, True
         self.restart()
 
     def restart(self):
@@ -40,7 +40,10 @@ class Shard:
             working.journal.set_storage(dice.choice(TWINS), slot(dice.randrange(1, 40)), word)
         working.journal.end_transaction()
         return self.state.seal(
-            working, self.state.head + dice.choice((1, 1, 5)), makes_deltas=self.makes_deltas
+            working,
+            self.state.head + dice.choice((1, 1, 5)),
+            makes_deltas=self.makes_deltas,
+            has_generations=self.has_generations,
         )
 
     def commit(self, changes=None):

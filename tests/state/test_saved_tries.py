@@ -5,15 +5,18 @@ import pytest
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.state import saved_tries
 from quarkparsec.state.stored import read_head
-from quarkparsec.state.tables import OLD_NODE, OLD_NODES, SAVED_ROOT
+from quarkparsec.state.tables import GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
 from quarkparsec.trie.forest import DELTA
 from tests.state.opening import rows
 from tests.state.random_shard import Shard
+
+TABLES = SAVED_ROOT, GENERATION, OLD_NODE, OLD_NODES
 
 
 @pytest.fixture
 def short_periods(monkeypatch):
     monkeypatch.setattr(saved_tries, "PERIOD_BYTES", 1_000)
+    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", 5_000)
     monkeypatch.setattr("quarkparsec.state.proof.PROOF_CHANGES_BYTES_MAX", 1_000)
 
 
@@ -37,7 +40,7 @@ def test_deltas_lead_back_through_many_periods_restarts_and_rewinds(seed):
     events = [shard.commit] * 12 + [shard.restart, shard.abort, shard.rewind]
     for event in shard.dice.choices(events, k=60):
         event()
-    forms = [form for _, form in rows(shard.store, OLD_NODE)]
+    forms = [form for _, form in rows(shard.store, GENERATION)]
     assert sum(form[0] == DELTA for form in forms) > 50
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
 
@@ -48,16 +51,70 @@ def test_deltas_can_begin_after_whole_copies():
     for shard.makes_deltas in (False, True):
         for _ in range(6):
             shard.commit(8)
-        forms = [form for _, form in rows(shard.store, OLD_NODE)]
+        forms = [form for _, form in rows(shard.store, GENERATION)]
         assert any(form[0] == DELTA for form in forms) == shard.makes_deltas
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
+
+
+def generations(shard):
+    return sorted({key[1:9] for key, _ in rows(shard.store, GENERATION)})
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_generations_can_begin_after_copies_without_any_and_a_rewind_deletes_both():
+    shard = Shard(0, words=600)
+    first = read_head(shard.store)
+    for shard.has_generations in (False, True):
+        for _ in range(10):
+            shard.commit(8)
+        assert rows(shard.store, OLD_NODE)
+        assert (len(generations(shard)) > 2) == shard.has_generations
+    assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
+    shard.store.write(shard.state.rewind(first), sync=False)
+    assert not any(rows(shard.store, table) for table in TABLES)
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_new_copies_never_sort_among_those_of_an_ended_generation():
+    shard = Shard(0, words=600)
+    for _ in range(20):
+        ended = [
+            row for row in rows(shard.store, GENERATION) if row[0][1:9] < generations(shard)[-1]
+        ]
+        shard.commit(8)
+        assert rows(shard.store, GENERATION)[: len(ended)] == ended
+    assert len(generations(shard)) > 4
+
+
+@pytest.mark.usefixtures("short_periods")
+@pytest.mark.parametrize(("spare_bytes", "count"), [(0, 2), (1, 1)])
+def test_a_generation_ends_once_it_is_full(spare_bytes, count, monkeypatch):
+    (shard := Shard(0)).commit(40)
+    size_bytes = sum(len(form) for _, form in rows(shard.store, GENERATION))
+    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", size_bytes + spare_bytes)
+    shard.commit(40)
+    assert len(generations(shard)) == count
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_restarts_and_rewinds_begin_no_generation(monkeypatch):
+    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", 10**9)
+    (shard := Shard(0)).commit(40)
+    for _ in range(3):
+        shard.restart()
+        shard.commit(40)
+        then = read_head(shard.store)
+        shard.commit(40)
+        shard.store.write(shard.state.rewind(then), sync=False)
+        shard.state.rewound()
+    assert len(generations(shard)) == 1
 
 
 def test_a_shard_that_has_changed_little_saves_nothing():
     shard = Shard(0)
     for _ in range(20):
         shard.commit()
-    assert not any(rows(shard.store, table) for table in (SAVED_ROOT, OLD_NODE, OLD_NODES))
+    assert not any(rows(shard.store, table) for table in TABLES)
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -66,7 +123,7 @@ def test_the_root_is_copied_once_in_a_period():
     for _ in range(60):
         shard.commit(1)
     top_nodes = {proofs[0].nodes[0] for proofs in shard.proofs.values()}
-    copies = [node for _, node in rows(shard.store, OLD_NODE) if node in top_nodes]
+    copies = [node for _, node in rows(shard.store, GENERATION) if node in top_nodes]
     assert len(copies) == len(rows(shard.store, SAVED_ROOT)) < 10
 
 
@@ -77,7 +134,7 @@ def test_a_rewind_deletes_what_later_epochs_have_saved():
     for _ in range(20):
         shard.commit()
     shard.store.write(shard.state.rewind(first), sync=False)
-    assert not any(rows(shard.store, table) for table in (SAVED_ROOT, OLD_NODE, OLD_NODES))
+    assert not any(rows(shard.store, table) for table in TABLES)
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -85,6 +142,6 @@ def test_missing_nodes_make_a_proof_unavailable_and_are_no_damage():
     shard = Shard(0)
     for _ in range(4):
         shard.commit(40)
-    shard.store.write({key: None for key, _ in rows(shard.store, OLD_NODE)}, sync=False)
+    shard.store.write({key: None for key, _ in rows(shard.store, GENERATION)}, sync=False)
     with pytest.raises(PrunedHistory, match="no longer available"):
         shard.proofs_at(min(shard.proofs))

@@ -15,7 +15,7 @@ from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs, WriteSet
 from quarkparsec.chain.receipt import BlockReceipts, Receipt
-from quarkparsec.chain.revisions import SAVED_DELTAS
+from quarkparsec.chain.revisions import SAVED_DELTAS, SAVED_GENERATIONS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.shard.candidate import Candidate, Invalid
 from quarkparsec.shard.lanes.draft import BlockDraft, Positions
@@ -82,6 +82,7 @@ def build_block(
         draft.swept,
         has_members=has_members,
         makes_deltas=context.revision >= SAVED_DELTAS,
+        has_generations=context.revision >= SAVED_GENERATIONS,
     )
     legs = draft.legs
     if expected is not None and legs == expected:

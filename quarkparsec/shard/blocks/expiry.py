@@ -25,10 +25,16 @@ from quarkparsec.shard.blocks.rows import (
 )
 from quarkparsec.state.saved_tries import epochs_with_saved_nodes, saved_trie_deletions
 from quarkparsec.state.stored import decode_flat_keys, read_finalized, read_first_kept, read_head
-from quarkparsec.state.tables import CHANGED, DIFF, OLD_NODE, OLD_NODES, diff_keys
+from quarkparsec.state.tables import CHANGED, DIFF, GENERATION, OLD_NODE, OLD_NODES, diff_keys
 
-_TABLES: Final = ((HEADER,), (BLOOM,), (ENTRY, INDEX), (CHANGED, DIFF), (OLD_NODES, OLD_NODE))
-"""Each table that is ordered by epochs, followed by any other that grows in step with it."""
+_TABLES: Final = (
+    (HEADER,),
+    (BLOOM,),
+    (ENTRY, INDEX),
+    (CHANGED, DIFF),
+    (OLD_NODES, OLD_NODE, GENERATION),
+)
+"""Each table that is ordered by epochs, followed by any others that grow in step with it."""
 
 
 class ShardPruner:
@@ -84,13 +90,14 @@ class ProofWindow:
         """Return the next rows to delete; empty if there are none at present. Raises Corrupt."""
         batch: WriteBatch = {}
         now_ms, finalized = None, read_finalized(self._reader)
-        for epoch, listed in epochs_with_saved_nodes(self._reader, self._next):
+        for copied in epochs_with_saved_nodes(self._reader, self._next):
+            epoch = copied.epoch
             if finalized is not None and epoch > finalized:
                 break
             now_ms = now_ms or self._time_ms(self.last_work())
             if len(batch) >= PRUNED_ROWS_MAX or now_ms - self._time_ms(epoch) <= self._window_ms:
                 break
-            batch |= saved_trie_deletions(epoch, listed)
+            batch |= saved_trie_deletions(copied)
             self._next = epoch + 1
         return batch
 

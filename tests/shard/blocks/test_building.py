@@ -7,9 +7,11 @@ from quarkparsec.state.shard_state import ShardState
 from tests.shard.cluster_of_one import ALICE, GENESIS, DrivenShard
 
 
-@pytest.mark.parametrize(("revision", "makes_deltas"), [(5, False), (6, True)])
-def test_saved_tries_get_deltas_only_once_no_earlier_release_can_open_them(
-    revision, makes_deltas, monkeypatch
+@pytest.mark.parametrize(
+    ("revision", "forms"), [(5, (False, False)), (6, (True, False)), (7, (True, True))]
+)
+def test_saved_tries_get_a_new_form_only_once_no_earlier_release_can_open_them(
+    revision, forms, monkeypatch
 ):
     shard, seal, asked = DrivenShard(), ShardState.seal, []
     shard.welcome()
@@ -17,7 +19,7 @@ def test_saved_tries_get_deltas_only_once_no_earlier_release_can_open_them(
     give, rules = shard.give, GENESIS.rules.made_true(1).revised(1, revision).encode()
 
     def noting(*arguments, **named):
-        asked.append(named["makes_deltas"])
+        asked.append((named["makes_deltas"], named["has_generations"]))
         return seal(*arguments, **named)
 
     monkeypatch.setattr(ShardState, "seal", noting)
@@ -25,4 +27,4 @@ def test_saved_tries_get_deltas_only_once_no_earlier_release_can_open_them(
         patch.setattr(shard, "give", lambda order: give(replace(order, rules=rules)))
         shard.open()
     shard.seal()
-    assert asked == [makes_deltas]
+    assert asked == [forms]

@@ -6,7 +6,13 @@ from quarkparsec.errors import PrunedHistory
 from quarkparsec.shard.blocks.expiry import ProofWindow
 from quarkparsec.shard.blocks.rows import header_batch
 from quarkparsec.state import saved_tries
-from quarkparsec.state.tables import FINALIZED_KEY, OLD_NODE, OLD_NODES, SAVED_ROOT, encode_epoch
+from quarkparsec.state.tables import (
+    FINALIZED_KEY,
+    GENERATION,
+    OLD_NODES,
+    SAVED_ROOT,
+    encode_epoch,
+)
 from tests.chain.blocks import header
 from tests.state.opening import rows
 from tests.state.random_shard import Shard
@@ -45,8 +51,11 @@ def test_a_state_is_proved_if_it_was_the_latest_within_the_window(shard):
 
 def test_nothing_is_left_of_the_blocks_before_the_window(shard):
     expire(shard, 1)
-    tables = OLD_NODE, OLD_NODES, SAVED_ROOT
-    epochs = [{int.from_bytes(key[-8:]) for key, _ in rows(shard.store, each)} for each in tables]
+    places = {GENERATION: slice(-8, None), OLD_NODES: slice(1, 9), SAVED_ROOT: slice(1, 9)}
+    epochs = [
+        {int.from_bytes(key[at]) for key, _ in rows(shard.store, table)}
+        for table, at in places.items()
+    ]
     assert epochs == [{shard.state.head}, {shard.state.head}, {shard.state.head - 1}]
 
 
