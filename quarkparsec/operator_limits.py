@@ -285,7 +285,7 @@ class Limits(msgspec.Struct, frozen=True):
             "cache.size",
             SIZE,
             "About how much memory a slave uses for the caches and buffers of its shards. One shard, or a master, "
-            "gets at most a quarter of it. The least is 64MB. The default is the most, and 0 means that.",
+            "gets about a quarter of it. The least is 64MB. The default is the most, and 0 means that.",
             CACHES_BYTES,
             least=64_000_000,
         ),

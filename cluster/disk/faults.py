@@ -25,7 +25,7 @@ _REFUSING: Final = (
 
 DISK_RESERVE_BYTES: Final = 128 * 2**20
 """A process refuses new work when its disk has less free space than this. What it has accepted still fits, and so do
-LevelDB's compactions: the pools of two shards, or the tables that four databases merge at once."""
+LevelDB's compactions: the pools of two shards, or the tables that one compaction merges."""
 
 _MEGABYTE: Final = 2**20
 

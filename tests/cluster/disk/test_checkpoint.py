@@ -11,7 +11,7 @@ import pytest
 
 from cluster.disk import checkpoint
 from cluster.disk.checkpoint import BORN, copy_database, open_database, split_database
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.manifest import logs_of
 from quarkparsec.errors import Corrupt, Unavailable
 from quarkparsec.shard.blocks.store import BlockStore
@@ -45,7 +45,7 @@ def contents(path: Path) -> Rows:
 
 def test_a_copy_during_compactions_is_complete(tmp_path: Path) -> None:
     chance, rows = random.Random(1), Rows()
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     for round_number in range(8):
         for _ in range(20):
             write_some(store, chance, rows)
@@ -60,7 +60,7 @@ def test_a_copy_during_compactions_is_complete(tmp_path: Path) -> None:
 @pytest.mark.quick
 def test_a_copy_has_the_rows_of_every_log_that_is_no_table_yet(tmp_path: Path) -> None:
     """LevelDB has two logs only for a moment, so this test divides one."""
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     (log,) = logs_of(store.path)
     store.write({b"first": b"1", b"both": b"1"}, sync=False)
     end = log.stat().st_size
@@ -76,7 +76,7 @@ def test_a_copy_has_the_rows_of_every_log_that_is_no_table_yet(tmp_path: Path) -
 
 def test_later_writes_to_one_database_are_not_in_the_other(tmp_path: Path) -> None:
     chance, rows = random.Random(2), Rows()
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     for _ in range(80):
         write_some(store, chance, rows)
     copy_database(store.path, tmp_path / "copy")
@@ -93,7 +93,7 @@ def test_later_writes_to_one_database_are_not_in_the_other(tmp_path: Path) -> No
 
 def test_a_copy_stays_complete_when_the_original_is_deleted(tmp_path: Path) -> None:
     chance, rows = random.Random(3), Rows()
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     for _ in range(80):
         write_some(store, chance, rows)
     copy_database(store.path, tmp_path / "copy")
@@ -105,7 +105,7 @@ def test_a_copy_stays_complete_when_the_original_is_deleted(tmp_path: Path) -> N
 
 def test_tables_are_shared_as_hard_links(tmp_path: Path) -> None:
     chance = random.Random(4)
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     for _ in range(80):
         write_some(store, chance, {})
     store.close()  # otherwise a compaction may delete the original of a table
@@ -118,7 +118,7 @@ def test_without_links_tables_are_copied(tmp_path: Path, monkeypatch: pytest.Mon
         raise OSError(errno.EXDEV, "another file system")
 
     chance, rows = random.Random(5), Rows()
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     for _ in range(80):
         write_some(store, chance, rows)
     monkeypatch.setattr(os, "link", refuse)
@@ -131,7 +131,7 @@ def test_without_links_tables_are_copied(tmp_path: Path, monkeypatch: pytest.Mon
 def test_a_table_that_is_being_written_is_not_shared(tmp_path: Path) -> None:
     """The copy will use the same number for a table of its own, and must not write into this one."""
     rows = Rows()
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     write_some(store, random.Random(6), rows)
     written = [tmp_path / "db" / f"{number:06}.ldb" for number in range(1, 40)]
     for path in written:
@@ -146,7 +146,7 @@ def test_a_copy_starts_over_when_files_disappear_and_fails_after_many_attempts(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     rows, interferences = Rows(), list[int]()
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     write_some(store, random.Random(7), rows)
     logs = logs_of
 
@@ -175,7 +175,7 @@ def test_a_copy_starts_over_when_files_disappear_and_fails_after_many_attempts(
 
 
 def test_a_table_with_the_wrong_size_is_corrupt(tmp_path: Path) -> None:
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     write_some(store, random.Random(8), {})
     store.flush()
     table = next((tmp_path / "db").glob("*.ldb"))

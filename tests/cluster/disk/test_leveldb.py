@@ -16,6 +16,7 @@ from cluster.disk.leveldb import (
 )
 from quarkparsec.errors import Corrupt, DiskFull, Unavailable
 from quarkparsec.operator_limits import Limits
+from quarkparsec.primitives.cache import CACHES_BYTES
 
 
 def test_a_batch_survives_reopening(tmp_path: Path) -> None:
@@ -37,6 +38,21 @@ def test_only_a_small_batch_is_quick_and_only_while_the_write_buffer_has_room(
     assert not store.is_quick(small)
     store.write(small, sync=False)  # it begins a new buffer
     assert store.is_quick(small)
+
+
+@pytest.mark.parametrize(
+    ("databases", "cache_bytes", "buffer_mib"),
+    [
+        (1, CACHES_BYTES, 32),
+        (2, CACHES_BYTES, 32),
+        (4, CACHES_BYTES, 16),
+        (8, CACHES_BYTES, 8),
+        (64, CACHES_BYTES, 4),
+        (1, CACHES_BYTES // 4, 8),
+    ],
+)
+def test_the_databases_of_a_process_share_its_write_buffers(databases, cache_bytes, buffer_mib):
+    assert MemoryShare(databases, Limits(cache_bytes=cache_bytes)).buffer_bytes == buffer_mib << 20
 
 
 def test_a_scan_is_ordered_and_excludes_its_stop(tmp_path: Path) -> None:

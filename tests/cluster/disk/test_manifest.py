@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from benchmarks.cpu_time import wait_for_compactions
 
-from cluster.disk.leveldb import LevelDBStore
+from cluster.disk.leveldb import LevelDBStore, MemoryShare
 from cluster.disk.manifest import CURRENT, Manifest, read_manifest
 from quarkparsec.errors import Corrupt
 from tests.patience import wait_for
@@ -25,7 +25,7 @@ def fill(store: LevelDBStore, megabytes: int) -> None:
 @pytest.fixture
 def database(tmp_path: Path) -> Iterator[Path]:
     """An open database with tables on several levels, and a log."""
-    store = LevelDBStore(tmp_path / "db")
+    store = LevelDBStore(tmp_path / "db", MemoryShare(4))
     fill(store, 70)
     yield store.path
     store.close()
