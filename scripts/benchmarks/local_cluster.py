@@ -44,7 +44,7 @@ START_TIMEOUT_S: Final = 1_200
 """Enough for a million accounts in the genesis file."""
 READY_POLL_S: Final = 0.1
 IDLE_WINDOW_S: Final = 0.3
-IDLE_POLLS_MAX: Final = 200
+IDLE_TIMEOUT_S: Final = 60
 IDLE_SHARE: Final = 0.05
 """A process that uses less than this share of a core is idle."""
 IDLE_SHARE_PER_PROCESS: Final = 0.004
@@ -130,11 +130,11 @@ class LocalCluster(Node):
     def is_ready(self) -> bool:
         return all(shard["available"] for shard in self.call("qp_getCluster")["shards"])
 
-    def wait_until_idle(self) -> None:
+    def wait_until_idle(self, timeout_s: float = IDLE_TIMEOUT_S) -> None:
         """Wait until the processes are idle. Slaves load the EVM after their start, which must not count as load."""
         share = max(IDLE_SHARE, len(self.processes) * IDLE_SHARE_PER_PROCESS)
         idle_s = IDLE_WINDOW_S * share
-        for _ in range(IDLE_POLLS_MAX):
+        for _ in range(round(timeout_s / IDLE_WINDOW_S)):
             spent_s = cpu_meter(self.processes)
             time.sleep(IDLE_WINDOW_S)
             if max(spent_s().values()) < idle_s:

@@ -32,6 +32,9 @@ class Sample(NamedTuple):
     """The CPU time of each client process, divided by the factor."""
     stage: str = ""
     """The stage of the contract that the node is spreading, if any."""
+    compaction_s: float | None = None
+    memory_kib: int = 0
+    """The CPU time of the slave's compactions, and its anonymous memory. Only the benchmark of aging reads them."""
 
 
 class Counted(NamedTuple):

@@ -42,11 +42,15 @@ class Watcher:
         self._processes: Final = nodes.processes
         self._clients: Final = clients
         self._followed: Final = [0] * len(nodes.followers)
-        self._announced: Final = asyncio.Queue[Sample]()
+        self._announced = asyncio.Queue[Sample]()
         """Samples whose transactions aren't counted yet. A gateway's late answer must not move their time."""
 
     async def run(self) -> None:
-        """Let the clients begin, and return when enough is counted. Raises Rejected, Unavailable."""
+        """Let the clients begin, and return when enough is counted. Raises Rejected, Unavailable.
+
+        A further call goes on counting, if no transaction was committed in between.
+        """
+        self._announced = asyncio.Queue()  # a queue belongs to one event loop
         async with aiohttp.ClientSession() as session:
             url = self._nodes.entries[0].url
             client = RpcClient(session, url)
@@ -55,7 +59,9 @@ class Watcher:
             works += [self._sample(heads)]
             for number, follower in enumerate(self._nodes.followers):
                 works.append(self._follow(number, await _subscribe(session, follower.url)))
-            self._clients.begin([entry.url for entry in self._nodes.entries])
+            if not self.samples:
+                self._report(0)
+                self._clients.begin([entry.url for entry in self._nodes.entries])
             tasks = [asyncio.create_task(work) for work in works]
             try:
                 done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -67,28 +73,31 @@ class Watcher:
 
     async def _sample(self, heads: AsyncIterator[int]) -> None:
         async for number in heads:
-            sample = Sample(
-                at_s=time.monotonic() / self._factor,
-                block=number,
-                committed=0,
-                cpu_s=cpu_times_s(self._processes),
-                followed=min(self._followed, default=0),
-                busy_s=machine_busy_s() / self._factor,
-                client_s=tuple(own_seconds(pid) / self._factor for pid in self._clients.pids),
-            )
-            self._announced.put_nowait(sample)
+            self._announced.put_nowait(self._sample_now(number))
+
+    def _sample_now(self, block: int) -> Sample:
+        return Sample(
+            at_s=time.monotonic() / self._factor,
+            block=block,
+            committed=0,
+            cpu_s=cpu_times_s(self._processes),
+            followed=min(self._followed, default=0),
+            busy_s=machine_busy_s() / self._factor,
+            client_s=tuple(own_seconds(pid) / self._factor for pid in self._clients.pids),
+        )
 
     async def _follow(self, follower: int, heads: AsyncIterator[int]) -> None:
         async for number in heads:
             self._followed[follower] = number
 
     async def _count(self, session: aiohttp.ClientSession, client: RpcClient, number: int) -> None:
-        committed, progress_s = 0, time.monotonic()
+        committed = self.samples[-1].committed if self.samples else 0
+        progress_s = time.monotonic()
         url, counts = self._nodes.entries[0].url, None
         while not self._is_over():
             if self.first is not None and counts is None:
                 counts = await read_counts(session, url)
-            self._clients.report(committed)
+            self._report(committed)
             if time.monotonic() - progress_s > STALL_S * self._factor:
                 raise Unavailable(f"nothing was committed for {STALL_S} s")
             try:
@@ -100,10 +109,16 @@ class Watcher:
             number, committed = max(number, sample.block), committed + new
             progress_s = time.monotonic() if new else progress_s
             if committed and numbers:
-                self._clients.report(committed)
+                self._report(committed)
                 stage = await self._stage(client)
-                self.samples.append(sample._replace(committed=committed, stage=stage))
+                await self._add(sample._replace(committed=committed, stage=stage))
         self.causes = shares_between(counts or Counter(), await read_counts(session, url))
+
+    def _report(self, committed: int) -> None:
+        self._clients.report(committed)
+
+    async def _add(self, sample: Sample) -> None:
+        self.samples.append(sample)
 
     async def _stage(self, client: RpcClient) -> str:
         if self._setting.seconds < LONG_RUN_S or self._setting.shape.shards == 1:
