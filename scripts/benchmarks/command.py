@@ -11,6 +11,7 @@ from cluster.command_line.command import Group
 COMMANDS: Final = {
     "against-anvil": "anvil.command:against_anvil",
     "aged": "aged.command:aged",
+    "aging": "aging.command:aging",
     "cluster": "throughput:cluster",
     "development": "development.command:development",
     "disk": "disk:disk",

@@ -37,13 +37,13 @@ from cluster import ROOT
 from quarkparsec.errors import Rejected
 
 BENCH: Final = ROOT / "scripts" / "bench"
-TIMEOUT_S: Final = 3_600
-"""The time that a benchmark may take."""
+TIMEOUT_S: Final = 4 * 3_600
+"""The time that a benchmark may take. It is enough for that of aging at under a thousand transfers a second."""
 
 
 @click.command(epilog=f"The benchmarks are {', '.join(SOURCES)}.")
 @click.argument("names", nargs=-1, type=click.Choice(list(SOURCES)), metavar="[BENCHMARK]...")
-@click.option("--commit", help="Let the runs of growth measure the node of this commit.")
+@click.option("--commit", help="Let the runs of growth and aging measure the node of this commit.")
 def report(names: tuple[str, ...], commit: str | None) -> None:
     """Run benchmarks in turn, by default all, and write their figures into the manual.
 

@@ -69,7 +69,7 @@ SOURCES: Final = {
         "--style single --slaves 4 --anvil",
         PagePart(without=_RUNS.without),
     ),
-    **_growth("aging", "coin", "--slaves 1 --seconds 150", _OVER_TIME),
+    "aging": Source("--transactions 10000000", {"aging": PagePart()}, takes_commit=True),
     **_growth(
         "large-state",
         "coin coin-million",

@@ -9,6 +9,7 @@ from itertools import takewhile
 from statistics import median
 from typing import Final
 
+from benchmarks.aging.stretches import AT_A_MILLION
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.report.manual import markdown, parts_of, rows_of
 from benchmarks.report.stamp import code_of, machine_of, with_machine_note
@@ -52,7 +53,8 @@ def summary_part(page: str) -> str:
         return "" if machine_of(parts[name]) == machine else " (on another machine)"
 
     (error,) = (row["error"] for row in rows_of(page, "check") if row["error"])
-    aged = rows_of(page, "aging")[-1]
+    aged = (_stretches(page) or rows_of(page, "aging"))[-1]
+    age = f"{_end_of(aged)} transfers" if _stretches(page) else f"{aged['seconds'].split()[-1]} s"
     small, large = (_number(row["committed/s"]) for row in rows_of(page, "large-state"))
     failovers_ms = [
         _number(row["p50, ms"]) for row in rows_of(page, "replication") if "lost" in row
@@ -61,7 +63,7 @@ def summary_part(page: str) -> str:
         f"**The machine:** {machine}. A table from another machine says so.\n\n"
         f"{_anvil_table(page)}\n{_growth_table(page)}\n"
         f"- **[The check of slowed time](#slowed-time):** one shard's rate differs by {error} from the true one.\n"
-        f"- **These chains are young.** After {aged['seconds'].split()[-1]} s at full speed, one shard "
+        f"- **These chains are young.** After {age} at full speed, one shard "
         f"[has {aged['of the first rate']} of its first rate](#age-and-a-large-state){elsewhere('aging')}. "
         f"Among a million holders, it has {large / small:.2f} of its usual one{elsewhere('large-state')}.\n"
         f"- **[Latency](#latency):** on an idle devnet, a receipt takes {_idle_latency_ms(page)} ms"
@@ -74,12 +76,27 @@ def summary_part(page: str) -> str:
 
 def _anvil_table(page: str) -> str:
     rows = [(_label(row), row["one shard/s"], row["anvil/s"]) for row in rows_of(page, "anvil")]
+    label = _label({"load": "coin", "style": "batches"})
+    rows += [
+        (f"{label}, after a million of them (another run)", row["committed/s"], "")
+        for row in _stretches(page)
+        if _number(_end_of(row)) == AT_A_MILLION.stop
+    ]
     headings = (
         "committed per second, in true time, with the client on the same cores",
         "one shard",
         "anvil",
     )
     return markdown(Figures("", headings, rows))
+
+
+def _stretches(page: str) -> list[_Row]:
+    """Return the rows of the table of stretches that `scripts/bench aging` has measured, if the page has it."""
+    return [row for row in rows_of(page, "aging") if "transfers" in row]
+
+
+def _end_of(stretch: _Row) -> str:
+    return stretch["transfers"].split()[-1]
 
 
 def _growth_table(page: str) -> str:

@@ -69,6 +69,8 @@ RUNS = {
         )
     ],
 }
+FORMER_COMMANDS = {"aging": "growth --load coin --slaves 1 --seconds 150 --no-check"}
+"""The figures of a replaced benchmark may stay until its successor has run, which needs committed code."""
 MEASUREMENT = re.compile(r"\d ?(?:[nµm]?s|[kMG]i?B)\b")
 RATE = re.compile(
     r"(?<![\w-])\d[\d,.]*\+? (?:[\w-]+ )?(?:transfers|transactions|payments|swaps|reads|tx)"
@@ -179,6 +181,22 @@ def test_shards_pay_from_the_size_from_which_on_the_median_load_gains_a_fifth(
     assert words in parts_of((root / PAGE).read_text())["break-even"]
 
 
+def test_the_readme_shows_the_rate_after_a_million_transfers(root: Path) -> None:
+    rows = [
+        ("20,000 to 120,000", "900", "1.00"),
+        ("800,000 to 1,000,000", "777", "0.86"),
+        ("9,500,000 to 10,000,000", "450", "0.50"),
+    ]
+    tables = [
+        Figures("stretches", ("transfers", "committed/s", "of the first rate"), rows),
+        Figures("requests", ("request", "old ÷ young"), [("a read", "1.10")]),
+    ]
+    write_manual(root, "aging", SOURCES["aging"], tables)
+    assert "after a million of them (another run) | 777 |  |\n" in (root / README).read_text()
+    summary = parts_of((root / PAGE).read_text())["summary"]
+    assert "After 10,000,000 transfers at full speed, one shard [has 0.50 of" in summary
+
+
 def test_a_stamp_names_the_code_that_has_run(root: Path) -> None:
     release = git(root, "rev-parse", "HEAD")[:8]
     (root / "CHANGELOG.md").write_text(f"## Unreleased\n## {RELEASE} - 2000-01-01\n")
@@ -251,6 +269,7 @@ def test_the_report_has_written_every_set_of_figures_since_the_last_release() ->
         for name, source in SOURCES.items()
         for part in source.parts
         if (fault := find_stamp_error(parts[part], command_of(name, source), released))
+        and find_stamp_error(parts[part], FORMER_COMMANDS.get(name, ""), released)
     }
     assert faults == {}, f"run `scripts/bench report {' '.join(faults)}` on an idle machine"
 

@@ -1,0 +1,108 @@
+"""The options of `scripts/bench aging`, its run, and its tables."""
+
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+import orjson
+
+from benchmarks.aging.reads import Proof, measure_reads, subjects_of, time_proofs
+from benchmarks.aging.stretches import AgingWatcher, Stretch, stretches_of
+from benchmarks.baseline import checked_out
+from benchmarks.growth.clients import running_clients
+from benchmarks.growth.setting import Setting, Style
+from benchmarks.local_cluster import running_cluster
+from benchmarks.options import commit_option, count_option
+from benchmarks.results import Results, benchmark, console
+
+BACKLOGS_MIN: Final = 20
+"""A small run gets a small backlog, so that it has this many. Its shortest stretch then spans two blocks or more."""
+
+
+@benchmark("aging")
+@count_option("--transactions", 2_000_000, "transfers", 2_000)
+@commit_option
+def aging(results: Results, transactions: int, commit: str | None) -> None:
+    """Keep one shard busy with transfers of a stablecoin, and compare its later stretches with its first.
+
+    Time is true, and the client signs as it goes. The load pauses after the first stretch, and wallets' requests are
+    measured then and in the end. The machine should do nothing else, and the temporary folder must hold the chain.
+    """
+    setting = Setting("coin", Style.BATCHES, factor=1, commit=commit)
+    setting = setting._replace(backlog=min(setting.waiting, transactions // BACKLOGS_MIN))
+    # With one more backlog, the first stretch ends under full load.
+    young_age = stretches_of(transactions)[0].stop + setting.waiting
+    with checked_out(commit) as code, running_clients(setting, signed_ahead=0) as clients:
+        with console.status("choosing the requests"):
+            young, old = subjects_of(setting, (young_age, transactions))
+        traffic = setting.traffic()
+        genesis = _with_fixed_base_fee(traffic.genesis(1, code))
+        with running_cluster(None, 1, "--gateways", "1", genesis=genesis, code=code) as local:
+            local.run(traffic.set_up)
+            clients.wait_until_ready()
+            watcher = AgingWatcher(setting, local, clients, transactions)
+            reads_us: dict[int, Mapping[str, float]] = {}
+            results.saved.update(
+                commit=commit,
+                stretches=watcher.stretches,
+                progress=watcher.progress,
+                reads_us=reads_us,
+            )
+            try:
+                watcher.send_until(young_age)
+                reads_us[young_age] = measure_reads(local, young)
+                watcher.send_until(transactions)
+            finally:  # an interrupted run shows the stretches that it has
+                _show_stretches(results, watcher.stretches)
+            clients.stop()
+            reads_us[transactions] = measure_reads(local, old)
+            _show_reads(results, reads_us)
+            proofs = results.saved["proofs"] = local.run(
+                time_proofs, old[0].token, watcher.samples
+            )
+            _show_proofs(results, proofs)
+
+
+def _with_fixed_base_fee(genesis: bytes) -> bytes:
+    """Return the file `genesis` with a fixed base fee. Full blocks would raise it past the fee cap in minutes."""
+    fields = orjson.loads(genesis)
+    return orjson.dumps(fields | {"fixed_base_fee": fields["base_fee"]})
+
+
+def _show_stretches(results: Results, stretches: Sequence[Stretch]) -> None:
+    headings = (
+        *("transfers", "committed/s", "of the first rate", "CPU µs in the slave", "in compaction"),
+        *("longest gap, ms", "memory, MB", "disk, MB per million"),
+    )
+    rows = [
+        (
+            f"{own.first:,} to {own.last:,}",
+            own.per_s,
+            f"{own.per_s / stretches[0].per_s:.2f}",
+            own.slave_us,
+            "" if own.compaction_us is None else own.compaction_us,
+            *(own.longest_gap_ms, own.memory_mb, own.disk_mb_per_million),
+        )
+        for own in stretches
+    ]
+    if rows:
+        results.show("stretches: coin from batches on one shard, in true time", headings, rows)
+
+
+def _show_reads(results: Results, reads_us: Mapping[int, Mapping[str, float]]) -> None:
+    young, old = reads_us.values()
+    headings = "request", *(f"after {age:,} transfers" for age in reads_us), "old ÷ young"
+    rows = [(name, young[name], old[name], f"{old[name] / young[name]:.2f}") for name in young]
+    results.show("wallets' requests on the idle chain, CPU µs each", headings, rows)
+
+
+def _show_proofs(results: Results, proofs: Sequence[Proof]) -> None:
+    # An error's text must stay within one cell of the manual's table.
+    rows = [
+        (
+            *(f"{own.blocks_back:,}", own.age_s, f"{own.ms:,.1f}"),
+            " ".join((own.error or "a proof").replace("|", " ").split()),
+        )
+        for own in proofs
+    ]
+    headings = "blocks before the last", "age, s", "ms", "answer"
+    results.show("eth_getProof of a slot of the token, in the end", headings, rows)
