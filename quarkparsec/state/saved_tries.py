@@ -55,6 +55,10 @@ GENERATION_BYTES: Final = 2**25
 """The copies of one generation: some seconds of full load. A larger one takes more compactions, and a smaller one
 makes proofs of old states slower."""
 
+CALM_GENERATION_FACTOR: Final = 8
+"""While epochs are shorter than a period, a generation grows this much larger. A proof may then have to undo changes,
+and so searches for thousands of nodes instead of a few. Such a load leaves time for compactions."""
+
 
 class CopiedNodes(NamedTuple):
     """The nodes that one epoch has copied."""
@@ -116,7 +120,9 @@ class TrieSaver:
             copies = [copy for key, copy in pairs if key not in self._touched]
         forms = dict(copies)
         generation, filled_bytes = self._generation, self._generation_bytes
-        if not generation or filled_bytes >= GENERATION_BYTES:
+        fills_period = size_bytes >= PERIOD_BYTES
+        most_bytes = GENERATION_BYTES * (1 if fills_period else CALM_GENERATION_FACTOR)
+        if not generation or filled_bytes >= most_bytes:
             generation, filled_bytes = suffix if has_generations else b"", 0
         prefix = _copies_prefix(generation)
         batch: WriteBatch = {prefix + name + suffix: form for name, form in forms.items()}
@@ -124,7 +130,6 @@ class TrieSaver:
             batch[OLD_NODES + suffix + generation] = b"".join(forms)
         if begins_period:
             batch[SAVED_ROOT + encode_epoch(epoch - 1)] = root
-        fills_period = size_bytes >= PERIOD_BYTES
         settled = set() if fills_period else tries.rows.keys() - old.needed_keys
         filled_bytes += sum(map(len, forms.values()))
         return Saving(batch, begins_period, size_bytes, settled, generation, filled_bytes)

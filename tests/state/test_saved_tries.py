@@ -16,7 +16,7 @@ TABLES = SAVED_ROOT, GENERATION, OLD_NODE, OLD_NODES
 @pytest.fixture
 def short_periods(monkeypatch):
     monkeypatch.setattr(saved_tries, "PERIOD_BYTES", 1_000)
-    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", 5_000)
+    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", 640)
     monkeypatch.setattr("quarkparsec.state.proof.PROOF_CHANGES_BYTES_MAX", 1_000)
 
 
@@ -88,11 +88,14 @@ def test_new_copies_never_sort_among_those_of_an_ended_generation():
 
 @pytest.mark.usefixtures("short_periods")
 @pytest.mark.parametrize(("spare_bytes", "count"), [(0, 2), (1, 1)])
-def test_a_generation_ends_once_it_is_full(spare_bytes, count, monkeypatch):
+@pytest.mark.parametrize(("changes", "factor"), [(40, 1), (1, 8)])
+def test_a_generation_ends_once_it_is_full_and_later_on_a_calm_chain(
+    changes, factor, spare_bytes, count, monkeypatch
+):
     (shard := Shard(0)).commit(40)
     size_bytes = sum(len(form) for _, form in rows(shard.store, GENERATION))
-    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", size_bytes + spare_bytes)
-    shard.commit(40)
+    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", (size_bytes + spare_bytes) / factor)
+    shard.commit(changes)
     assert len(generations(shard)) == count
 
 
