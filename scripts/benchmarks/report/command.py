@@ -19,12 +19,14 @@ from benchmarks.report.derived import (
     SUMMARY_PART,
     break_even_module,
     derived_parts,
+    disk_sentence,
     headlines,
     multiples,
 )
 from benchmarks.report.manual import (
     BREAK_EVEN,
     CHART,
+    HARDWARE,
     PAGE,
     README,
     markdown,
@@ -48,8 +50,8 @@ def report(names: tuple[str, ...], commit: str | None) -> None:
     """Run benchmarks in turn, by default all, and write their figures into the manual.
 
     The machine should do nothing else, and the code must be committed, because every table names its commit. It
-    changes docs/performance.md, the README, and the number of cores that new-genesis advises, after each benchmark.
-    One that fails or isn't run keeps its figures.
+    changes docs/performance.md, the README, the page on hardware, and the number of cores that new-genesis advises,
+    after each benchmark. One that fails or isn't run keeps its figures.
     """
     require_committed(ROOT)
     chosen = {name: SOURCES[name] for name in names or SOURCES}
@@ -60,7 +62,8 @@ def write_report(root: Path, sources: Mapping[str, Source], commit: str | None =
     """Run the benchmarks, and write the manual under `root` after each. Raises Rejected in the end if any failed."""
     # A page without the right marks should fail now, not after minutes.
     require_parts((root / PAGE).read_text(), PART_NAMES | {SUMMARY_PART, BREAK_EVEN_PART})
-    require_parts((root / README).read_text(), {""})
+    for path in (README, HARDWARE):
+        require_parts((root / path).read_text(), {""})
     failures, began = [], time.monotonic()
     for number, (name, source) in enumerate(sources.items(), 1):
         command = command_of(name, source, commit)
@@ -116,6 +119,7 @@ def write_page(root: Path, page: str) -> None:
     texts = {
         PAGE: with_parts(page, derived_parts(page)),
         README: with_parts((root / README).read_text(), {"": headlines(page)}),
+        HARDWARE: with_parts((root / HARDWARE).read_text(), {"": disk_sentence(page)}),
         BREAK_EVEN: break_even_module(page),
     }
     for path, text in texts.items():

@@ -44,6 +44,15 @@ def headlines(page: str) -> str:
     )
 
 
+def disk_sentence(page: str) -> str:
+    """Return how much disk a million transactions take, for the page on hardware."""
+    aged = _stretches(page)[-1]
+    return (
+        f"A million transfers of a token take {aged['disk, MB per million']} MB, on average over "
+        f"[{_end_of(aged)} of them](../performance.md#age-and-a-large-state), of which a quarter pay new holders.\n"
+    )
+
+
 def summary_part(page: str) -> str:
     """Return the first screen of the page: how fast the node is, and on which machine."""
     parts = parts_of(page)
@@ -53,8 +62,7 @@ def summary_part(page: str) -> str:
         return "" if machine_of(parts[name]) == machine else " (on another machine)"
 
     (error,) = (row["error"] for row in rows_of(page, "check") if row["error"])
-    aged = (_stretches(page) or rows_of(page, "aging"))[-1]
-    age = f"{_end_of(aged)} transfers" if _stretches(page) else f"{aged['seconds'].split()[-1]} s"
+    aged = _stretches(page)[-1]
     small, large = (_number(row["committed/s"]) for row in rows_of(page, "large-state"))
     failovers_ms = [
         _number(row["p50, ms"]) for row in rows_of(page, "replication") if "lost" in row
@@ -63,7 +71,7 @@ def summary_part(page: str) -> str:
         f"**The machine:** {machine}. A table from another machine says so.\n\n"
         f"{_anvil_table(page)}\n{_growth_table(page)}\n"
         f"- **[The check of slowed time](#slowed-time):** one shard's rate differs by {error} from the true one.\n"
-        f"- **These chains are young.** After {age} at full speed, one shard "
+        f"- **These chains are young.** After {_end_of(aged)} transfers at full speed, one shard "
         f"[has {aged['of the first rate']} of its first rate](#age-and-a-large-state){elsewhere('aging')}. "
         f"Among a million holders, it has {large / small:.2f} of its usual one{elsewhere('large-state')}.\n"
         f"- **[Latency](#latency):** on an idle devnet, a receipt takes {_idle_latency_ms(page)} ms"
@@ -91,7 +99,7 @@ def _anvil_table(page: str) -> str:
 
 
 def _stretches(page: str) -> list[_Row]:
-    """Return the rows of the table of stretches that `scripts/bench aging` has measured, if the page has it."""
+    """Return the rows of the table of stretches that `scripts/bench aging` has measured."""
     return [row for row in rows_of(page, "aging") if "transfers" in row]
 
 

@@ -1,7 +1,7 @@
 """Reads and replaces the generated parts of a Markdown page.
 
-Such a part stands between `<!-- figures: NAME -->` and `<!-- /figures -->`; the README's has no name. A table in it
-follows its title, which is in italics.
+Such a part stands between `<!-- figures: NAME -->` and `<!-- /figures -->`; those of the README and of
+HARDWARE have no name. A table in it follows its title, which is in italics.
 """
 
 import re
@@ -14,6 +14,7 @@ from quarkparsec.errors import InvalidInput
 
 README: Final = Path("README.md")
 PAGE: Final = Path("docs/performance.md")
+HARDWARE: Final = Path("docs/getting-started/hardware.md")
 CHART: Final = Path("docs/pictures/growth.svg")
 BREAK_EVEN: Final = Path("cluster/local/sizing/break_even.py")
 """A generated module for `new-genesis`, because an installed node has no manual."""

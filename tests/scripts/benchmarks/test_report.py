@@ -9,10 +9,11 @@ from pathlib import Path
 import pytest
 from benchmarks.report.command import write_manual, write_report
 from benchmarks.report.contents import SOURCES, command_of
-from benchmarks.report.derived import break_even_module, derived_parts, headlines
+from benchmarks.report.derived import break_even_module, derived_parts, disk_sentence, headlines
 from benchmarks.report.manual import (
     BREAK_EVEN,
     CHART,
+    HARDWARE,
     PAGE,
     PART,
     README,
@@ -69,8 +70,6 @@ RUNS = {
         )
     ],
 }
-FORMER_COMMANDS = {"aging": "growth --load coin --slaves 1 --seconds 150 --no-check"}
-"""The figures of a replaced benchmark may stay until its successor has run, which needs committed code."""
 MEASUREMENT = re.compile(r"\d ?(?:[nµm]?s|[kMG]i?B)\b")
 RATE = re.compile(
     r"(?<![\w-])\d[\d,.]*\+? (?:[\w-]+ )?(?:transfers|transactions|payments|swaps|reads|tx)"
@@ -101,7 +100,7 @@ def root(tmp_path: Path, monkeypatch) -> Path:
     """A repository with a copy of what the report writes. Its one commit is a release."""
     if shutil.which("git") is None:
         pytest.skip("needs git")
-    for path in (PAGE, README, BREAK_EVEN, CHART):
+    for path in (PAGE, README, HARDWARE, BREAK_EVEN, CHART):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(ROOT / path, tmp_path / path)
     (tmp_path / "CHANGELOG.md").write_text(f"## {RELEASE} - 2000-01-01\n")
@@ -183,18 +182,23 @@ def test_shards_pay_from_the_size_from_which_on_the_median_load_gains_a_fifth(
 
 def test_the_readme_shows_the_rate_after_a_million_transfers(root: Path) -> None:
     rows = [
-        ("20,000 to 120,000", "900", "1.00"),
-        ("800,000 to 1,000,000", "777", "0.86"),
-        ("9,500,000 to 10,000,000", "450", "0.50"),
+        ("20,000 to 120,000", "900", "1.00", "30"),
+        ("800,000 to 1,000,000", "777", "0.86", "20"),
+        ("9,500,000 to 10,000,000", "450", "0.50", "1,010"),
     ]
     tables = [
-        Figures("stretches", ("transfers", "committed/s", "of the first rate"), rows),
+        Figures(
+            "stretches",
+            ("transfers", "committed/s", "of the first rate", "disk, MB per million"),
+            rows,
+        ),
         Figures("requests", ("request", "old ÷ young"), [("a read", "1.10")]),
     ]
     write_manual(root, "aging", SOURCES["aging"], tables)
     assert "after a million of them (another run) | 777 |  |\n" in (root / README).read_text()
     summary = parts_of((root / PAGE).read_text())["summary"]
     assert "After 10,000,000 transfers at full speed, one shard [has 0.50 of" in summary
+    assert "take 1,010 MB, on average over [10,000,000 of" in (root / HARDWARE).read_text()
 
 
 def test_a_stamp_names_the_code_that_has_run(root: Path) -> None:
@@ -269,7 +273,6 @@ def test_the_report_has_written_every_set_of_figures_since_the_last_release() ->
         for name, source in SOURCES.items()
         for part in source.parts
         if (fault := find_stamp_error(parts[part], command_of(name, source), released))
-        and find_stamp_error(parts[part], FORMER_COMMANDS.get(name, ""), released)
     }
     assert faults == {}, f"run `scripts/bench report {' '.join(faults)}` on an idle machine"
 
@@ -335,7 +338,8 @@ def test_the_page_has_no_times_sizes_or_tables_of_its_own() -> None:
     assert "\n|---" not in prose
 
 
-def test_the_readme_shows_the_figures_of_the_page() -> None:
+def test_the_readme_and_the_page_on_hardware_show_the_figures_of_the_page() -> None:
+    assert parts_of((ROOT / HARDWARE).read_text()) == {"": disk_sentence(TEXT)}
     assert parts_of((ROOT / README).read_text()) == {"": headlines(TEXT)}
 
 
