@@ -59,6 +59,10 @@ CALM_GENERATION_FACTOR: Final = 8
 """While epochs are shorter than a period, a generation grows this much larger. A proof may then have to undo changes,
 and so searches for thousands of nodes instead of a few. Such a load leaves time for compactions."""
 
+SENTINELS: Final = {GENERATION: b"", OLD_NODES: b""}
+"""Rows that sort before all others of their tables, and are never deleted. Both tables expire from their beginning.
+Without these, a seek beyond the end of the table before would pass millions of deleted rows."""
+
 
 class CopiedNodes(NamedTuple):
     """The nodes that one epoch has copied."""
@@ -128,6 +132,8 @@ class TrieSaver:
         batch: WriteBatch = {prefix + name + suffix: form for name, form in forms.items()}
         if forms or begins_period:
             batch[OLD_NODES + suffix + generation] = b"".join(forms)
+        if generation != self._generation:
+            batch |= SENTINELS
         if begins_period:
             batch[SAVED_ROOT + encode_epoch(epoch - 1)] = root
         settled = set() if fills_period else tries.rows.keys() - old.needed_keys
@@ -215,7 +221,7 @@ def _generations_from(reader: Reader, first: int) -> Iterator[bytes]:
     generation = copied.generation
     while True:
         yield generation
-        start = prefix_stop(GENERATION + generation) if generation else GENERATION
+        start = prefix_stop(GENERATION + generation) if generation else GENERATION + b"\0"
         if (row := next(iter(reader.scan(start, prefix_stop(GENERATION))), None)) is None:
             return
         generation = row[0][len(GENERATION) :][:EPOCH_BYTES]

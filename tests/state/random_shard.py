@@ -3,15 +3,20 @@
 import random
 
 from quarkparsec.state.proof import prove
+from quarkparsec.state.saved_tries import SENTINELS
 from quarkparsec.state.stored import read_head
 from tests.state.model import ModelEntry, fresh_store
-from tests.state.opening import open_state, working_on
+from tests.state.opening import open_state, rows, working_on
 from tests.state.words import CODES, OTHER_KEY, at_home, slot
 
 TWINS = at_home(1), at_home(2)
 """Two contracts that begin with the same storage, and so with the same nodes."""
 SLOTS = [slot(each) for each in range(1, 6)]
 WORDS = {slot(number): 2**200 + number for number in range(1, 30)}
+
+
+def saved_rows(store, table):
+    return [row for row in rows(store, table) if row[0] not in SENTINELS]
 
 
 class Shard:

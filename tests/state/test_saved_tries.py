@@ -7,8 +7,7 @@ from quarkparsec.state import saved_tries
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
 from quarkparsec.trie.forest import DELTA
-from tests.state.opening import rows
-from tests.state.random_shard import Shard
+from tests.state.random_shard import Shard, saved_rows
 
 TABLES = SAVED_ROOT, GENERATION, OLD_NODE, OLD_NODES
 
@@ -28,7 +27,7 @@ def test_every_state_is_proved_through_restarts_aborts_and_rewinds(seed):
     events = [shard.commit] * 12 + [shard.restart, shard.abort, shard.rewind]
     for event in shard.dice.choices(events, k=50):
         event()
-    assert len(rows(shard.store, SAVED_ROOT)) > 2
+    assert len(saved_rows(shard.store, SAVED_ROOT)) > 2
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
 
 
@@ -40,7 +39,7 @@ def test_deltas_lead_back_through_many_periods_restarts_and_rewinds(seed):
     events = [shard.commit] * 12 + [shard.restart, shard.abort, shard.rewind]
     for event in shard.dice.choices(events, k=60):
         event()
-    forms = [form for _, form in rows(shard.store, GENERATION)]
+    forms = [form for _, form in saved_rows(shard.store, GENERATION)]
     assert sum(form[0] == DELTA for form in forms) > 50
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
 
@@ -51,13 +50,13 @@ def test_deltas_can_begin_after_whole_copies():
     for shard.makes_deltas in (False, True):
         for _ in range(6):
             shard.commit(8)
-        forms = [form for _, form in rows(shard.store, GENERATION)]
+        forms = [form for _, form in saved_rows(shard.store, GENERATION)]
         assert any(form[0] == DELTA for form in forms) == shard.makes_deltas
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
 
 
 def generations(shard):
-    return sorted({key[1:9] for key, _ in rows(shard.store, GENERATION)})
+    return sorted({key[1:9] for key, _ in saved_rows(shard.store, GENERATION)})
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -67,11 +66,11 @@ def test_generations_can_begin_after_copies_without_any_and_a_rewind_deletes_bot
     for shard.has_generations in (False, True):
         for _ in range(10):
             shard.commit(8)
-        assert rows(shard.store, OLD_NODE)
+        assert saved_rows(shard.store, OLD_NODE)
         assert (len(generations(shard)) > 2) == shard.has_generations
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
     shard.store.write(shard.state.rewind(first), sync=False)
-    assert not any(rows(shard.store, table) for table in TABLES)
+    assert not any(saved_rows(shard.store, table) for table in TABLES)
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -79,10 +78,12 @@ def test_new_copies_never_sort_among_those_of_an_ended_generation():
     shard = Shard(0, words=600)
     for _ in range(20):
         ended = [
-            row for row in rows(shard.store, GENERATION) if row[0][1:9] < generations(shard)[-1]
+            row
+            for row in saved_rows(shard.store, GENERATION)
+            if row[0][1:9] < generations(shard)[-1]
         ]
         shard.commit(8)
-        assert rows(shard.store, GENERATION)[: len(ended)] == ended
+        assert saved_rows(shard.store, GENERATION)[: len(ended)] == ended
     assert len(generations(shard)) > 4
 
 
@@ -93,7 +94,7 @@ def test_a_generation_ends_once_it_is_full_and_later_on_a_calm_chain(
     changes, factor, spare_bytes, count, monkeypatch
 ):
     (shard := Shard(0)).commit(40)
-    size_bytes = sum(len(form) for _, form in rows(shard.store, GENERATION))
+    size_bytes = sum(len(form) for _, form in saved_rows(shard.store, GENERATION))
     monkeypatch.setattr(saved_tries, "GENERATION_BYTES", (size_bytes + spare_bytes) / factor)
     shard.commit(changes)
     assert len(generations(shard)) == count
@@ -117,7 +118,7 @@ def test_a_shard_that_has_changed_little_saves_nothing():
     shard = Shard(0)
     for _ in range(20):
         shard.commit()
-    assert not any(rows(shard.store, table) for table in TABLES)
+    assert not any(saved_rows(shard.store, table) for table in TABLES)
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -126,8 +127,8 @@ def test_the_root_is_copied_once_in_a_period():
     for _ in range(60):
         shard.commit(1)
     top_nodes = {proofs[0].nodes[0] for proofs in shard.proofs.values()}
-    copies = [node for _, node in rows(shard.store, GENERATION) if node in top_nodes]
-    assert len(copies) == len(rows(shard.store, SAVED_ROOT)) < 10
+    copies = [node for _, node in saved_rows(shard.store, GENERATION) if node in top_nodes]
+    assert len(copies) == len(saved_rows(shard.store, SAVED_ROOT)) < 10
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -137,7 +138,7 @@ def test_a_rewind_deletes_what_later_epochs_have_saved():
     for _ in range(20):
         shard.commit()
     shard.store.write(shard.state.rewind(first), sync=False)
-    assert not any(rows(shard.store, table) for table in TABLES)
+    assert not any(saved_rows(shard.store, table) for table in TABLES)
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -145,6 +146,6 @@ def test_missing_nodes_make_a_proof_unavailable_and_are_no_damage():
     shard = Shard(0)
     for _ in range(4):
         shard.commit(40)
-    shard.store.write({key: None for key, _ in rows(shard.store, GENERATION)}, sync=False)
+    shard.store.write({key: None for key, _ in saved_rows(shard.store, GENERATION)}, sync=False)
     with pytest.raises(PrunedHistory, match="no longer available"):
         shard.proofs_at(min(shard.proofs))

@@ -14,8 +14,7 @@ from quarkparsec.state.tables import (
     encode_epoch,
 )
 from tests.chain.blocks import header
-from tests.state.opening import rows
-from tests.state.random_shard import Shard
+from tests.state.random_shard import Shard, saved_rows
 
 
 @pytest.fixture
@@ -49,11 +48,17 @@ def test_a_state_is_proved_if_it_was_the_latest_within_the_window(shard):
                 shard.proofs_at(then)
 
 
+def test_a_seek_stops_before_the_expired_rows(shard):
+    expire(shard, 1)
+    for table in (GENERATION, OLD_NODES):
+        assert next(shard.store.scan(table, b"\xff"))[0] == table
+
+
 def test_nothing_is_left_of_the_blocks_before_the_window(shard):
     expire(shard, 1)
     places = {GENERATION: slice(-8, None), OLD_NODES: slice(1, 9), SAVED_ROOT: slice(1, 9)}
     epochs = [
-        {int.from_bytes(key[at]) for key, _ in rows(shard.store, table)}
+        {int.from_bytes(key[at]) for key, _ in saved_rows(shard.store, table)}
         for table, at in places.items()
     ]
     assert epochs == [{shard.state.head}, {shard.state.head}, {shard.state.head - 1}]
