@@ -1,7 +1,6 @@
 """etcd's membership, with the refusals of the real one."""
 
 from dataclasses import dataclass
-from itertools import count
 
 from quarkparsec.root.survival import majority
 from tests.simulation.checker import require
@@ -21,8 +20,8 @@ class Entry:
 class Etcd:
     def __init__(self, hosts, *, is_strict):
         self._is_strict = is_strict
-        self._ids = count(1)
-        self.entries = {host: Entry(next(self._ids), True, True) for host in hosts}
+        self._last_id = 0  # tests copy the cluster, and itertools.count can't be copied
+        self.entries = {host: Entry(self._new_id(), True, True) for host in hosts}
         self.data = {host: entry.id for host, entry in self.entries.items()}
         """The member whose data each host has on its disk; 0 if it is outdated."""
         self.running = set(hosts)
@@ -31,6 +30,10 @@ class Etcd:
         self.lagging = set()
         """The hosts whose learners answer at their ports, but never catch up."""
         self.irremovable = set()
+
+    def _new_id(self):
+        self._last_id += 1
+        return self._last_id
 
     @property
     def voters(self):
@@ -50,7 +53,7 @@ class Etcd:
             raise Refused("too many learner members in cluster")
         if self._is_strict and not all(map(self.works, self.voters)):
             raise Refused("unhealthy cluster")
-        self.entries[host] = Entry(next(self._ids), False)
+        self.entries[host] = Entry(self._new_id(), False)
 
     def start(self, host):
         """The empty process of an added member copies the data, even if its host lets nobody in."""
