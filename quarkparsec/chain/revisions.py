@@ -75,6 +75,10 @@ SAVED_GENERATIONS: Final = 7
 """The revision from which a shard's saved tries are grouped into generations (`state.saved_tries`). Earlier releases
 can neither find nor delete those."""
 
+STORED_INCLUSIONS: Final = 7
+"""The revision from which a shard stores where its transactions stand in the root block (`shard.blocks.inclusion`).
+Earlier releases would leave those rows behind when they rewind."""
+
 LATEST_REVISION: Final = COLLECTED_FEES
 """The revision to which this release upgrades a chain."""
 

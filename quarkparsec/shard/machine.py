@@ -265,7 +265,8 @@ class ShardMachine:
             return now
         self._term = event.term
         if isinstance(now, InDoubt):
-            return self._join_attempts.begin(self._now_ms, now.record, now.built)
+            # Another replica may have sealed the same block since, beside other blocks of the other shards.
+            return self._join_attempts.begin(self._now_ms, now.record, now.built._replace(runs=()))
         return self._join_attempts.begin(self._now_ms, None, None)
 
     def _on_invite_while_joining(self, joining: Joining, event: wire.Invite) -> State:

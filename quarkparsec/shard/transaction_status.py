@@ -159,7 +159,7 @@ def find_transaction(
     """Look for a transaction in the shard's blocks, then in its pool."""
     place = blocks.place(transaction_hash)
     if place is not None and (found := blocks.transaction(place)) is not None:
-        return to_found(shard_id, place, found)
+        return to_found(shard_id, place, found, blocks.inclusion(place))
     pooled = pool.find(transaction_hash)
     if pooled is None:
         return None
@@ -167,7 +167,7 @@ def find_transaction(
 
 
 def to_found(
-    shard_id: ShardId, place: TransactionPlace, found: StoredTransaction
+    shard_id: ShardId, place: TransactionPlace, found: StoredTransaction, inclusion: bytes = b""
 ) -> FoundTransaction:
     """Convert the committed transaction `found`, which is at `place`, into its wire form."""
     return FoundTransaction(
@@ -177,4 +177,5 @@ def to_found(
         found.logs_before,
         found.entry.encode(),
         found.encoded_receipt,
+        inclusion=inclusion,
     )

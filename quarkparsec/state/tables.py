@@ -13,7 +13,7 @@
     f      a… or s… or c…               that row after the first block of a migrated chain (first_state.py)
     o q v w                             saved tries, for proofs of earlier states (saved_tries.py)
     g      see below                    garbage that still has to be deleted
-    h b x l k r p:…                     blocks, transactions, logs: quarkparsec.shard.blocks.rows
+    h b x l k j r p:…                   blocks, transactions, logs: quarkparsec.shard.blocks.rows
     i                                   the history index: quarkparsec.shard.index.segments
 
 The flat tables (a, s) serve reads, and the tries serve roots and proofs. Both hold the same state. Epochs are 8

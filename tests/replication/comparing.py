@@ -6,7 +6,7 @@ from quarkparsec.shard.queries.state_pages import state_page
 from quarkparsec.state.tables import ACCOUNT, GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT, STORAGE
 from tests.serializability.violation import require
 
-OWN_ROWS = b"p:", INDEX, GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
+OWN_ROWS = b"p:", rows.INCLUSION, INDEX, GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
 """What each replica notes for itself, or derives at its own pace."""
 
 

@@ -20,6 +20,7 @@ from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import Rejected
 from quarkparsec.primitives.store import Reader
 from quarkparsec.root.store import RootStore
+from quarkparsec.shard.blocks.inclusion import Inclusion
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.candidate import Candidate
@@ -179,6 +180,9 @@ class Checker:
                     "an acknowledged receipt is lost",
                 )
                 require(store.transaction(place), "an acknowledged transaction is lost")
+                if stored := store.inclusion(place):
+                    due = Inclusion.of(self.roots[place.epoch], shard_id, place.position)
+                    require(Inclusion.decode(stored) == due, "a receipt names a wrong place")
 
     def transactions_are_not_repeated(
         self, machine: ShardMachine | None, transactions: Iterable[Transaction]

@@ -9,6 +9,7 @@ from functools import lru_cache
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.header import Header
 from quarkparsec.codec.quantities import data, quantity
+from quarkparsec.shard.blocks.inclusion import Inclusion
 from quarkparsec.shard.queries.blocks import BlockId
 from quarkparsec.shard.queries.receipt_json import BlockMark
 from quarkparsec.types import ShardId, Wei
@@ -42,6 +43,11 @@ def mark(block: RootBlock) -> BlockMark:
 def mark_of(header: Header) -> BlockMark:
     """Return the fields of `header` that its block's transactions, receipts and logs repeat."""
     return _mark(header.hash, header.number, header.timestamp, header.base_fee)
+
+
+def mark_in(inclusion: Inclusion, number: int) -> BlockMark:
+    """Return the fields of block `number` that the transaction with `inclusion` repeats."""
+    return _mark(inclusion.root_hash, number, inclusion.timestamp, inclusion.base_fee)
 
 
 @lru_cache(maxsize=64)  # wallets ask for all receipts of a block, one by one

@@ -19,12 +19,13 @@ from quarkparsec.types import Hash32
 
 def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, Any]:
     """Render the receipt of the transaction `mined` in `block`."""
-    return receipt_view(mined.entry, mined.receipt, mark(block), start_of(mined, block))
-
-
-def start_of(mined: MinedTransaction, block: RootBlock) -> Offsets:
-    """Return the number of transactions and logs, and the gas, that `block` has before `mined`."""
     shift = block.order.shift(mined.block.shard_id, mined.transaction_index)
+    return receipt_view(mined.entry, mined.receipt, mark(block), start_of(mined, shift))
+
+
+def start_of(mined: MinedTransaction, shift: Offsets) -> Offsets:
+    """Return the number of transactions and logs, and the gas, that the root block has before `mined`. `shift` has
+    those of the other shards."""
     return start_after(shift, mined.transaction_index, mined.first_log_index, mined.receipt)
 
 

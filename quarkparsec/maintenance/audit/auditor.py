@@ -35,6 +35,7 @@ from quarkparsec.errors import Corrupt, PrunedHistory, ReportFinding
 from quarkparsec.maintenance.audit.bodies import (
     BodyAudit,
     check_fees,
+    check_inclusions,
     check_list_roots,
     check_spreading,
     read_block,
@@ -327,6 +328,7 @@ class Auditor:
                     for participant in root.participants
                 }
                 check_list_roots(root, stores, report)
+                check_inclusions(root, stores, report)
 
     def _legs(self, root: RootBlock, shard_count: int) -> EpochLegs:
         """Read the cross-shard records of all shard blocks of `root`, an epoch of `shard_count` shards.

@@ -23,6 +23,7 @@ from quarkparsec.errors import Corrupt, Rejected, ReportFinding
 from quarkparsec.maintenance.migration.blocks import current_legs
 from quarkparsec.root.live_spreading import step_of
 from quarkparsec.runners.trial import find_abandoned_gas_error
+from quarkparsec.shard.blocks.inclusion import Inclusion
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
@@ -86,6 +87,20 @@ def check_list_roots(
         report("transactions_root doesn't match the shards' transactions")
     if ordered_root(receipts) != root.header.receipts_root:
         report("receipts_root doesn't match the shards' receipts")
+
+
+def check_inclusions(
+    root: RootBlock, stores: Mapping[ShardId, BlockStore], report: ReportFinding
+) -> None:
+    """Report each shard that has stored another place for its transactions than they have in `root`. Raises
+    Corrupt."""
+    for shard_id in root.order.shards:
+        runs = root.order.runs_of(shard_id)
+        for position in (end for run in runs for end in (run.positions[0], run.positions[-1])):
+            stored = stores[shard_id].inclusion(TransactionPlace(root.number, position))
+            if stored and Inclusion.decode(stored) != Inclusion.of(root, shard_id, position):
+                report(f"shard {shard_id} has stored a wrong place for transaction {position}")
+                break
 
 
 class BodyAudit:

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from quarkparsec.broker.broker import TicketCounts
 from quarkparsec.chain.block import BlockEntries, ShardBlock, ShardSummary, extra_data_of
-from quarkparsec.chain.block_order import BlockOrder
+from quarkparsec.chain.block_order import BlockOrder, Run
 from quarkparsec.chain.commitments import list_parts, whole_lists
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import Legs, WriteSet
@@ -57,6 +57,9 @@ class BuiltBlock(NamedTuple):
     """The internal errors that occurred while this node made the block."""
 
     callees: Callees = MappingProxyType({})
+
+    runs: Sequence[Run] = ()
+    """Where the block's transactions stand in the root block, if the block was sealed here."""
 
     @property
     def hash(self) -> Hash32:
@@ -143,12 +146,13 @@ def with_list_parts(built: BuiltBlock, outlines: Mapping[ShardId, bytes]) -> Bui
     """
     if not built.summary.outline:
         return built
-    if len(outlines) == 1:
-        return built._replace(list_parts=whole_lists(built.block))
     shard_id = built.summary.shard_id
     own = BlockOrder(outlines, only=shard_id)
-    parts = list_parts(own, shard_id, built.block.entries, built.receipts)
-    return built._replace(list_parts=parts)
+    if len(outlines) == 1:
+        parts = whole_lists(built.block)
+    else:
+        parts = list_parts(own, shard_id, built.block.entries, built.receipts)
+    return built._replace(list_parts=parts, runs=own.runs)
 
 
 def may_have_run(block: ShardBlock) -> Callable[[Transaction], bool]:

@@ -5,6 +5,7 @@
     INDEX   transaction     → epoch, position
     BLOOM   epoch           → the header's bloom filter, for blocks that have logs
     CALLEES epoch           → position ‖ recipient for each target of an internal call, for blocks with transactions
+    INCLUSION epoch         → the block's place in its root block (inclusion.py), if it has transactions
     ROOT    epoch           → hash of the root block, for the last ROOT_HASHES_KEPT of them
     RULES                   → those of the next block, for the pool until the master has named them
     LISTS   epoch           → rules with allow-lists that begin there; a HEADER row only has that epoch
@@ -36,7 +37,8 @@ from quarkparsec.chain.block import SWEPT, BlockEntries, BodyEntry, ShardBlock, 
 from quarkparsec.chain.header import Header
 from quarkparsec.chain.legs import NO_LEGS, Crossings, Legs
 from quarkparsec.chain.receipt import BlockReceipts, Receipt
-from quarkparsec.chain.rules import ChainRules, decode_rules, encode_rules, mark_for
+from quarkparsec.chain.revisions import STORED_INCLUSIONS
+from quarkparsec.chain.rules import ChainRules, decode_rules, encode_rules, mark_for, revision_of
 from quarkparsec.chain.serial_order import SerialOrder, serial_order
 from quarkparsec.codec import columns, rlp
 from quarkparsec.crypto.keccak import keccak
@@ -44,6 +46,7 @@ from quarkparsec.errors import Corrupt, InvalidInput
 from quarkparsec.limits import ROOT_HASHES_KEPT
 from quarkparsec.primitives.store import Reader, WriteBatch
 from quarkparsec.shard.blocks.building import BuiltBlock, Callees
+from quarkparsec.shard.blocks.inclusion import inclusion_row
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.stored import read_first_kept
 from quarkparsec.state.tables import KEPT_KEY
@@ -55,6 +58,7 @@ ENTRY: Final = b"b"
 INDEX: Final = b"x"
 BLOOM: Final = b"l"
 CALLEES: Final = b"k"
+INCLUSION: Final = b"j"
 ROOT: Final = b"r"
 RULES: Final = b"p:rules"
 LISTS: Final = b"p:lists"
@@ -315,9 +319,18 @@ def body_batch(
     return batch
 
 
+def inclusion_batch(built: BuiltBlock, head: Epoch, hashes: Sequence[Hash32]) -> WriteBatch:
+    """Return the INCLUSION row of `built`, if it gets one. `hashes` are those of the root blocks up to `head`."""
+    block = built.block
+    if not built.runs or revision_of(block.rules) < STORED_INCLUSIONS:
+        return {}
+    root_hash = hashes[block.number - head - 1]
+    return {epoch_key(INCLUSION, block.number): inclusion_row(root_hash, block.header, built.runs)}
+
+
 def deletion_batch(found: Iterable[tuple[bytes, bytes]]) -> WriteBatch:
     """Return the deletions of the (key, row) pairs `found`, and of the rows that depend on them: a transaction's
-    INDEX row, and a header's CALLEES row.
+    INDEX row, and a header's CALLEES and INCLUSION rows.
     """
     batch: WriteBatch = {}
     for key, row in found:
@@ -325,7 +338,7 @@ def deletion_batch(found: Iterable[tuple[bytes, bytes]]) -> WriteBatch:
         if key.startswith(ENTRY):
             batch[INDEX + keccak(decode_entry_row(row).entry.raw)] = None
         elif key.startswith(HEADER):
-            batch[CALLEES + key[len(HEADER) :]] = None
+            batch |= {table + key[len(HEADER) :]: None for table in (CALLEES, INCLUSION)}
     return batch
 
 

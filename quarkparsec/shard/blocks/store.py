@@ -17,6 +17,7 @@ from quarkparsec.chain.rules import ChainRules, decode_rules
 from quarkparsec.errors import Corrupt, PrunedHistory
 from quarkparsec.primitives.store import Reader, prefix_stop
 from quarkparsec.shard.blocks import rows
+from quarkparsec.shard.blocks.inclusion import inclusion_at
 from quarkparsec.shard.blocks.rows import StoredHeader, StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.sealed_record import SealedRecord
 from quarkparsec.state.shard_state import ShardState
@@ -147,6 +148,11 @@ class BlockStore:
         """Return the transaction at `place`, with its receipt."""
         row = self._reader.get(rows.entry_key(place)) if self._is_own_block(place.epoch) else None
         return None if row is None else rows.decode_entry_row(row)
+
+    def inclusion(self, place: TransactionPlace) -> bytes:
+        """Return the encoded `Inclusion` of the transaction at `place`; b"" if only its root block has that."""
+        row = self._reader.get(rows.epoch_key(rows.INCLUSION, place.epoch))
+        return b"" if row is None else inclusion_at(row, place.position)
 
     def root_hash(self, epoch: int) -> Hash32 | None:
         """Return the hash of a root block, if it is still kept."""

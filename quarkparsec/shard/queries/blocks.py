@@ -7,6 +7,7 @@ from quarkparsec.chain.block import BodyEntry, ShardBlock
 from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec import rlp
 from quarkparsec.errors import Unavailable
+from quarkparsec.shard.blocks.inclusion import Inclusion
 from quarkparsec.shard.blocks.recent import unpack
 from quarkparsec.shard.blocks.rows import TransactionPlace
 from quarkparsec.shard.index.progress import IndexProgress
@@ -33,6 +34,8 @@ class MinedTransaction(NamedTuple):
     """The number of logs in the shard block before this transaction."""
     entry: BodyEntry
     receipt: Receipt
+    inclusion: Inclusion | None = None
+    """None if only the root block tells."""
 
     @classmethod
     def of(cls, found: FoundTransaction) -> MinedTransaction:
@@ -42,7 +45,8 @@ class MinedTransaction(NamedTuple):
         else:
             entry, receipt = entry_of(found), Receipt.decode_stored(found.receipt)
         block = BlockId(ShardId(found.shard_id), Epoch(found.epoch))
-        return cls(block, found.index, found.first_log_index, entry, receipt)
+        inclusion = Inclusion.decode(found.inclusion) if found.inclusion else None
+        return cls(block, found.index, found.first_log_index, entry, receipt, inclusion)
 
 
 def entry_of(found: FoundTransaction) -> BodyEntry:

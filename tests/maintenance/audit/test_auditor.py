@@ -332,6 +332,11 @@ def an_epoch_behind(databases: ChainDatabases) -> None:
     put(databases.shard, block_rows.SEALED, None)
 
 
+def another_inclusion(databases: ChainDatabases) -> None:
+    key, row = rows(databases.shard, block_rows.INCLUSION)[-1]
+    put(databases.shard, key, row[:-1] + bytes((row[-1] ^ 1,)))
+
+
 TAMPERINGS = [
     Tampering(a_wei_more, "supply", "by +1 wei"),
     Tampering(a_wei_more, "state", "the accounts give state root"),
@@ -344,6 +349,7 @@ TAMPERINGS = [
     Tampering(one_node_too_many, "state", "1 stored trie nodes belong to no trie"),
     Tampering(another_transactions_root, "root chain", "transactions_root doesn't match"),
     Tampering(another_receipts_root, "root chain", "receipts_root doesn't match"),
+    Tampering(another_inclusion, "root chain", "has stored a wrong place"),
     Tampering(rules_that_nobody_recorded, "root chain", "rules aren't those"),
     Tampering(a_change_back_to_cancun, "root chain", "rules that no chain can have"),
     Tampering(a_change_for_the_past, "root chain", "recorded too late"),

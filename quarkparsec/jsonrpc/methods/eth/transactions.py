@@ -34,9 +34,10 @@ from quarkparsec.jsonrpc.methods.eth.revert_reasons import revert_reasons
 from quarkparsec.jsonrpc.node import Node, TransactionStatus
 from quarkparsec.jsonrpc.rpc_error import NOT_READY, TIMED_OUT, RpcError
 from quarkparsec.jsonrpc.streams import Stream
-from quarkparsec.jsonrpc.views.marks import index_of, mark
+from quarkparsec.jsonrpc.views.marks import mark, mark_in
 from quarkparsec.jsonrpc.views.receipt import start_of, with_reason
 from quarkparsec.jsonrpc.views.transaction import pending_transaction_view, transaction_view
+from quarkparsec.shard.blocks.inclusion import Inclusion
 from quarkparsec.shard.queries.blocks import MinedTransaction, ReadEntries
 from quarkparsec.shard.queries.receipt_json import receipt_view
 from quarkparsec.types import Hash32, Stage
@@ -72,12 +73,12 @@ async def get_transaction_by_hash(node: Node, wanted: Hash32) -> dict[str, Any] 
     found = await node.find_transaction(wanted)
     if isinstance(found, BodyEntry):
         return pending_transaction_view(decode_transaction(found.raw, found.sender))
-    block = await _block_of(node, found)
-    if found is None or block is None:
+    inclusion = await _inclusion_of(node, found)
+    if found is None or inclusion is None:
         return None
-    index = index_of(block, found.block.shard_id, found.transaction_index)
+    index = found.transaction_index + inclusion.shift.transactions
     transaction = decode_transaction(found.entry.raw, found.entry.sender)
-    return transaction_view(transaction, mark(block), index)
+    return transaction_view(transaction, mark_in(inclusion, found.block.epoch), index)
 
 
 async def get_transaction_receipt(
@@ -154,18 +155,20 @@ async def _entry_at(node: Node, block: RootBlock | None, index: int) -> BodyEntr
 async def _receipt(
     node: Node, client: Client, found: MinedTransaction | None
 ) -> dict[str, Any] | Stream | None:
-    block = await _block_of(node, found)
-    if found is None or block is None:
+    inclusion = await _inclusion_of(node, found)
+    if found is None or inclusion is None:
         return None
-    receipt, start = found.receipt, start_of(found, block)
+    receipt, start = found.receipt, start_of(found, inclusion.shift)
+    block_mark = mark_in(inclusion, found.block.epoch)
     if receipt.gas_used > _SHORT_RECEIPT_GAS and is_long_receipt(receipt):
-        return stream_receipt(found.entry, receipt, mark(block), start)
-    render = partial(receipt_view, found.entry, receipt, mark(block), start)
+        return stream_receipt(found.entry, receipt, block_mark, start)
+    render = partial(receipt_view, found.entry, receipt, block_mark, start)
     is_short = receipt.gas_used <= _SHORT_RECEIPT_GAS
     view = render() if is_short else await node.render_view(len(receipt.logs), render)
     if found.receipt.status:
         return view
     mined = [(found.block.shard_id, found.entry, found.receipt)]
+    (block,) = await node.root_blocks([found.block.epoch])
     reasons = await revert_reasons(node, client, block, mined)
     return with_reason(view, next(iter(reasons.values()), b""))
 
@@ -183,12 +186,15 @@ def _not_committed(
     return RpcError(TIMED_OUT, reason, data(wanted))
 
 
-async def _block_of(node: Node, found: MinedTransaction | None) -> RootBlock | None:
-    """Return the root block of `found`, or None if that is later than the head, and so not visible yet."""
+async def _inclusion_of(node: Node, found: MinedTransaction | None) -> Inclusion | None:
+    """Return the place of `found` in its root block; None if that is later than the head, and so not visible yet."""
     if found is None or not is_committed(node, epoch := found.block.epoch):
         return None
     check_kept(node, epoch)
-    return (await node.root_blocks([epoch]))[0]
+    if found.inclusion is not None:
+        return found.inclusion
+    (block,) = await node.root_blocks([epoch])
+    return Inclusion.of(block, found.block.shard_id, found.transaction_index)
 
 
 METHODS: Final = (
