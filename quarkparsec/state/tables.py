@@ -11,7 +11,7 @@
     d      a… or s… ‖ epoch             value of that flat key before the epoch changed it
     e      epoch                        the flat keys that the epoch changed
     f      a… or s… or c…               that row after the first block of a migrated chain (first_state.py)
-    o q v w                             saved tries, for proofs of earlier states (saved_tries.py)
+    o q w z                             saved tries, for proofs of earlier states (saved_tries.py)
     g      see below                    garbage that still has to be deleted
     h b x l k j r p:…                   blocks, transactions, logs: quarkparsec.shard.blocks.rows
     i                                   the history index: quarkparsec.shard.index.segments
@@ -66,7 +66,9 @@ DIFF: Final = b"d"
 CHANGED: Final = b"e"
 FIRST_STATE: Final = b"f"
 OLD_NODE: Final = b"o"
-GENERATION: Final = b"v"
+GENERATION: Final = b"z"
+"""The last table, because it gets the most bytes. LevelDB then moves its files to deeper levels as they are. New rows
+of any other table overlap the file that reaches into the next table, and are written again at each level."""
 SAVED_ROOT: Final = b"q"
 OLD_NODES: Final = b"w"
 GARBAGE: Final = b"g"
