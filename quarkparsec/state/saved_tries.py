@@ -5,14 +5,18 @@ each *period* of so many changes, the tries are *saved*: from then on, a node is
 overwritten. A proof begins at the next saved trie, and undoes at most one period. A shard that has changed little
 saves nothing.
 
-    SAVED_ROOT   epoch                          → the state root that was saved after it
-    GENERATION   generation, hash prefix, epoch → a node that this epoch has overwritten, or a delta
-    OLD_NODES    epoch, generation              → those hash prefixes
-    OLD_NODE     hash prefix, epoch             → the same as GENERATION, in blocks before revision 7 of the rules
+    SAVED_ROOT   epoch                             → the state root that was saved after it
+    GENERATION   generation, 0, hash prefix, epoch → a node that this epoch has overwritten, or a delta
+    GENERATION   generation, 1, bucket, epoch      → several of those, by their hash prefixes, in MessagePack
+    OLD_NODES    epoch, generation, 0 or 1         → all hash prefixes of the epoch
+    OLD_NODE     hash prefix, epoch                → one node or delta, in blocks before revision 7 of the rules
 
 The copies are half of all that a busy shard stores. In the order of their hashes alone, LevelDB would rewrite old
 ones whenever it merges new ones. So they are grouped into *generations*, each named by its first epoch, and a search
 goes through the generations in turn. Before revision 7, the name is empty.
+
+A row costs more to write, merge and delete than its bytes do. So an epoch that fills a whole period by itself packs
+its thousands of copies into *buckets*, by the first bits of their hashes.
 
 Most copies are branches of half a kilobyte, in which one child has changed. So three in four of those are *deltas*
 (`trie.writing`), which lead back from the node that has taken their place. That node is copied in its turn when it is
@@ -23,10 +27,14 @@ lead to its root. So a missing row can make a proof unavailable, but never wrong
 """
 
 from bisect import bisect
-from collections.abc import Iterable, Iterator
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import reduce
+from heapq import merge
 from typing import Final, NamedTuple
+
+from msgspec import msgpack
 
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.errors import InvalidInput
@@ -59,6 +67,13 @@ CALM_GENERATION_FACTOR: Final = 8
 """While epochs are shorter than a period, a generation grows this much larger. A proof may then have to undo changes,
 and so searches for thousands of nodes instead of a few. Such a load leaves time for compactions."""
 
+BUCKET_BITS: Final = 9
+"""Part of the data format. A search reads one bucket of every epoch, so fewer buckets make proofs slower."""
+
+_SINGLE, _PACKED = b"\0", b"\1"
+_BUCKET_BYTES: Final = 2
+_BUCKETS: Final = [_PACKED + number.to_bytes(_BUCKET_BYTES) for number in range(2**BUCKET_BITS)]
+
 SENTINELS: Final = {GENERATION: b"", OLD_NODES: b""}
 """Rows that sort before all others of their tables, and are never deleted. Both tables expire from their beginning.
 Without these, a seek beyond the end of the table before would pass millions of deleted rows."""
@@ -69,6 +84,8 @@ class CopiedNodes(NamedTuple):
 
     epoch: Epoch
     generation: bytes
+    layout: bytes
+    """_SINGLE or _PACKED; empty without a generation."""
     names: bytes
     """The concatenated hash prefixes."""
 
@@ -128,10 +145,10 @@ class TrieSaver:
         most_bytes = GENERATION_BYTES * (1 if fills_period else CALM_GENERATION_FACTOR)
         if not generation or filled_bytes >= most_bytes:
             generation, filled_bytes = suffix if has_generations else b"", 0
-        prefix = _copies_prefix(generation)
-        batch: WriteBatch = {prefix + name + suffix: form for name, form in forms.items()}
+        layout = b"" if not generation else _PACKED if fills_period else _SINGLE
+        batch = _copy_rows(generation, layout, forms, suffix)
         if forms or begins_period:
-            batch[OLD_NODES + suffix + generation] = b"".join(forms)
+            batch[OLD_NODES + suffix + generation + layout] = b"".join(forms)
         if generation != self._generation:
             batch |= SENTINELS
         if begins_period:
@@ -205,13 +222,45 @@ class SavedNodes(NodeCache):
         `first` on."""
         suffix = encode_epoch(first)
         for generation in self._generations[max(0, bisect(self._generations, suffix) - 1) :]:
-            prefix = _copies_prefix(generation) + name
-            for key, form in self._reader.scan(prefix + suffix, prefix_stop(prefix)):
-                yield decode_epoch(key[-EPOCH_BYTES:]), form
+            single = self._rows(_single_prefix(generation) + name, suffix)
+            if not generation:
+                yield from single
+                continue
+            buckets = self._rows(GENERATION + generation + _bucket_of(name), suffix)
+            likely = ((epoch, msgpack.decode(row)) for epoch, row in buckets if name in row)
+            yield from merge(single, ((at, forms[name]) for at, forms in likely if name in forms))
+
+    def _rows(self, prefix: bytes, first: bytes) -> Iterator[tuple[Epoch, bytes]]:
+        """Yield the epoch and the value of each row with `prefix`, from the encoded epoch `first` on."""
+        for key, row in self._reader.scan(prefix + first, prefix_stop(prefix)):
+            yield decode_epoch(key[-EPOCH_BYTES:]), row
 
 
-def _copies_prefix(generation: bytes) -> bytes:
-    return GENERATION + generation if generation else OLD_NODE
+def _copy_rows(
+    generation: bytes, layout: bytes, forms: Mapping[bytes, bytes], epoch: bytes
+) -> WriteBatch:
+    """Return the rows of the nodes and deltas `forms`, by their hash prefixes, that the encoded `epoch` has copied."""
+    if layout != _PACKED:
+        prefix = _single_prefix(generation)
+        return {prefix + name + epoch: form for name, form in forms.items()}
+    buckets = defaultdict[bytes, dict[bytes, bytes]](dict)
+    for name, form in forms.items():
+        buckets[_bucket_of(name)][name] = form
+    prefix = GENERATION + generation
+    return {prefix + bucket + epoch: msgpack.encode(own) for bucket, own in buckets.items()}
+
+
+def _single_prefix(generation: bytes) -> bytes:
+    return GENERATION + generation + _SINGLE if generation else OLD_NODE
+
+
+def _bucket_of(name: bytes) -> bytes:
+    return _BUCKETS[(name[0] << 8 | name[1]) >> 8 * _BUCKET_BYTES - BUCKET_BITS]
+
+
+def is_bucket_key(key: bytes) -> bool:
+    """Return whether the row with `key` holds many copies."""
+    return key.startswith(GENERATION) and key.startswith(_PACKED, len(GENERATION) + EPOCH_BYTES)
 
 
 def _generations_from(reader: Reader, first: int) -> Iterator[bytes]:
@@ -236,15 +285,18 @@ def saved_roots(reader: Reader, first: Epoch) -> Iterator[StateHead]:
 def epochs_with_saved_nodes(reader: Reader, first: int) -> Iterator[CopiedNodes]:
     """Yield what each epoch from `first` on has copied, if anything."""
     for key, names in reader.scan(OLD_NODES + encode_epoch(first), prefix_stop(OLD_NODES)):
-        rest = key[len(OLD_NODES) :]
-        yield CopiedNodes(decode_epoch(rest[:EPOCH_BYTES]), rest[EPOCH_BYTES:], names)
+        epoch, rest = key[len(OLD_NODES) :][:EPOCH_BYTES], key[len(OLD_NODES) + EPOCH_BYTES :]
+        yield CopiedNodes(decode_epoch(epoch), rest[:EPOCH_BYTES], rest[EPOCH_BYTES:], names)
 
 
 def saved_trie_deletions(copied: CopiedNodes) -> WriteBatch:
     """Return the deletions of the nodes that an epoch has `copied`, and of the root that it has saved."""
-    epoch, generation, names = copied
-    prefix, suffix = _copies_prefix(generation), encode_epoch(epoch)
-    starts = range(0, len(names), NAME_BYTES)
-    nodes = [prefix + names[start : start + NAME_BYTES] + suffix for start in starts]
-    lists = OLD_NODES + suffix + generation, SAVED_ROOT + encode_epoch(epoch - 1)
+    epoch, generation, layout, names = copied
+    suffix = encode_epoch(epoch)
+    if layout == _PACKED:
+        nodes = [GENERATION + generation + bucket + suffix for bucket in _BUCKETS]
+    else:
+        prefix, starts = _single_prefix(generation), range(0, len(names), NAME_BYTES)
+        nodes = [prefix + names[start : start + NAME_BYTES] + suffix for start in starts]
+    lists = OLD_NODES + suffix + generation + layout, SAVED_ROOT + encode_epoch(epoch - 1)
     return dict.fromkeys((*nodes, *lists))

@@ -2,9 +2,12 @@
 
 import random
 
+from msgspec import msgpack
+
 from quarkparsec.state.proof import prove
-from quarkparsec.state.saved_tries import SENTINELS
+from quarkparsec.state.saved_tries import SENTINELS, is_bucket_key
 from quarkparsec.state.stored import read_head
+from quarkparsec.state.tables import GENERATION
 from tests.state.model import ModelEntry, fresh_store
 from tests.state.opening import open_state, rows, working_on
 from tests.state.words import CODES, OTHER_KEY, at_home, slot
@@ -17,6 +20,15 @@ WORDS = {slot(number): 2**200 + number for number in range(1, 30)}
 
 def saved_rows(store, table):
     return [row for row in rows(store, table) if row[0] not in SENTINELS]
+
+
+def saved_forms(store):
+    """The nodes and deltas of all generations."""
+    return [
+        form
+        for key, row in saved_rows(store, GENERATION)
+        for form in (msgpack.decode(row).values() if is_bucket_key(key) else [row])
+    ]
 
 
 class Shard:

@@ -7,7 +7,7 @@ from quarkparsec.state import saved_tries
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
 from quarkparsec.trie.forest import DELTA
-from tests.state.random_shard import Shard, saved_rows
+from tests.state.random_shard import Shard, saved_forms, saved_rows
 
 TABLES = SAVED_ROOT, GENERATION, OLD_NODE, OLD_NODES
 
@@ -39,7 +39,7 @@ def test_deltas_lead_back_through_many_periods_restarts_and_rewinds(seed):
     events = [shard.commit] * 12 + [shard.restart, shard.abort, shard.rewind]
     for event in shard.dice.choices(events, k=60):
         event()
-    forms = [form for _, form in saved_rows(shard.store, GENERATION)]
+    forms = saved_forms(shard.store)
     assert sum(form[0] == DELTA for form in forms) > 50
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
 
@@ -50,9 +50,25 @@ def test_deltas_can_begin_after_whole_copies():
     for shard.makes_deltas in (False, True):
         for _ in range(6):
             shard.commit(8)
-        forms = [form for _, form in saved_rows(shard.store, GENERATION)]
+        forms = saved_forms(shard.store)
         assert any(form[0] == DELTA for form in forms) == shard.makes_deltas
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
+
+
+@pytest.mark.usefixtures("short_periods")
+def test_large_epochs_are_packed_and_deltas_lead_through_both_layouts(monkeypatch):
+    monkeypatch.setattr(saved_tries, "GENERATION_BYTES", 10**9)
+    shard = Shard(0, words=600)
+    first = read_head(shard.store)
+    for changes in (40, 3, 40, 40, 8, 1, 40, 3, 8):
+        before = set(saved_rows(shard.store, GENERATION))
+        shard.commit(changes)
+        new = set(saved_rows(shard.store, GENERATION)) - before
+        assert {saved_tries.is_bucket_key(key) for key, _ in new} == {changes == 40}
+    assert len(saved_forms(shard.store)) > len(saved_rows(shard.store, GENERATION))
+    assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
+    shard.store.write(shard.state.rewind(first), sync=False)
+    assert not any(saved_rows(shard.store, table) for table in TABLES)
 
 
 def generations(shard):
@@ -94,7 +110,7 @@ def test_a_generation_ends_once_it_is_full_and_later_on_a_calm_chain(
     changes, factor, spare_bytes, count, monkeypatch
 ):
     (shard := Shard(0)).commit(40)
-    size_bytes = sum(len(form) for _, form in saved_rows(shard.store, GENERATION))
+    size_bytes = sum(map(len, saved_forms(shard.store)))
     monkeypatch.setattr(saved_tries, "GENERATION_BYTES", (size_bytes + spare_bytes) / factor)
     shard.commit(changes)
     assert len(generations(shard)) == count
