@@ -44,6 +44,8 @@ START_TIMEOUT_S: Final = 1_200
 """Enough for a million accounts in the genesis file."""
 READY_POLL_S: Final = 0.1
 IDLE_WINDOW_S: Final = 0.3
+COMPACTING_S_MAX: Final = 900
+"""How long compactions may go on after a load has stopped."""
 IDLE_TIMEOUT_S: Final = 60
 IDLE_SHARE: Final = 0.05
 """A process that uses less than this share of a core is idle."""

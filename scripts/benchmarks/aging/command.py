@@ -4,18 +4,24 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 
 import orjson
+import uvloop
 
 from benchmarks.aging.reads import Proof, measure_reads, subjects_of, time_proofs
-from benchmarks.aging.stretches import AgingWatcher, Stretch, stretches_of
+from benchmarks.aging.stretches import AgingWatcher, Stretch, scaled, stretches_of
 from benchmarks.baseline import checked_out
-from benchmarks.growth.clients import running_clients
+from benchmarks.growth.clients import Clients, running_clients
+from benchmarks.growth.counting import count
+from benchmarks.growth.nodes import Nodes
 from benchmarks.growth.setting import Setting, Style
-from benchmarks.local_cluster import running_cluster
+from benchmarks.growth.watching import Watcher
+from benchmarks.local_cluster import LocalCluster, running_cluster
 from benchmarks.options import commit_option, count_option
 from benchmarks.results import Results, benchmark, console
 
 BACKLOGS_MIN: Final = 20
 """A small run gets a small backlog, so that it has this many. Its shortest stretch then spans two blocks or more."""
+WALLETS_S: Final = 60
+"""For how long wallets are counted in a full run: long enough for several compactions."""
 
 
 @benchmark("aging")
@@ -25,13 +31,22 @@ def aging(results: Results, transactions: int, commit: str | None) -> None:
     """Keep one shard busy with transfers of a stablecoin, and compare its later stretches with its first.
 
     Time is true, and the client signs as it goes. The load pauses after the first stretch, and wallets' requests are
-    measured then and in the end. The machine should do nothing else, and the temporary folder must hold the chain.
+    measured then and in the end. Then wallets go on with the load. The machine should do nothing else, and the
+    temporary folder must hold the chain.
     """
     setting = Setting("coin", Style.BATCHES, factor=1, commit=commit)
-    setting = setting._replace(backlog=min(setting.waiting, transactions // BACKLOGS_MIN))
+    if transactions // BACKLOGS_MIN < setting.waiting:
+        setting = setting._replace(backlog=transactions // BACKLOGS_MIN)
+    by_wallets = setting._replace(
+        style=Style.WALLETS, seconds=max(1, scaled(WALLETS_S, transactions))
+    )
     # With one more backlog, the first stretch ends under full load.
     young_age = stretches_of(transactions)[0].stop + setting.waiting
-    with checked_out(commit) as code, running_clients(setting, signed_ahead=0) as clients:
+    with (
+        checked_out(commit) as code,
+        running_clients(setting, signed_ahead=0) as clients,
+        running_clients(by_wallets, signed_ahead=0, skipped=transactions) as wallets,
+    ):
         with console.status("choosing the requests"):
             young, old = subjects_of(setting, (young_age, transactions))
         traffic = setting.traffic()
@@ -39,6 +54,7 @@ def aging(results: Results, transactions: int, commit: str | None) -> None:
         with running_cluster(None, 1, "--gateways", "1", genesis=genesis, code=code) as local:
             local.run(traffic.set_up)
             clients.wait_until_ready()
+            wallets.wait_until_ready()
             watcher = AgingWatcher(setting, local, clients, transactions)
             reads_us: dict[int, Mapping[str, float]] = {}
             results.saved.update(
@@ -60,6 +76,19 @@ def aging(results: Results, transactions: int, commit: str | None) -> None:
                 time_proofs, old[0].token, watcher.samples
             )
             _show_proofs(results, proofs)
+            _measure_wallets(results, by_wallets, local, wallets, transactions)
+
+
+def _measure_wallets(
+    results: Results, setting: Setting, local: LocalCluster, wallets: Clients, age: int
+) -> None:
+    """Let `wallets` go on with the load, after `age` transfers, and show their rate. Raises Rejected, Unavailable."""
+    watcher = Watcher(setting, Nodes([local]), wallets)
+    uvloop.run(watcher.run())
+    counted = results.saved["wallets"] = count(watcher.samples, watcher.first or 0)
+    row = f"{age:,}", setting.waiting, counted.per_s, counted.cpu_us, counted.slave_us
+    headings = "earlier transfers", "wallets", "committed/s", "CPU µs each", "in the slave"
+    results.show("coin from wallets, in the end", headings, [row])
 
 
 def _with_fixed_base_fee(genesis: bytes) -> bytes:

@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple
 from benchmarks.cpu_time import US_PER_S, cpu_meter
 from benchmarks.growth.counting import Sample
 from benchmarks.growth.setting import Setting
-from benchmarks.local_cluster import LocalCluster
+from benchmarks.local_cluster import COMPACTING_S_MAX, LocalCluster
 from benchmarks.ordinary.abi import calldata
 from benchmarks.ordinary.keys import wallet_of
 from benchmarks.ordinary.uniswap import AMOUNT
@@ -24,8 +24,6 @@ REQUESTS_MAX: Final = 1_100
 """The requests of each kind on one age of the chain. They take a second or so."""
 WARM_UP_SHARE: Final = 1 / 11
 """The first requests of a kind load and compile code, so they aren't counted."""
-COMPACTING_S_MAX: Final = 900
-"""How long compactions may go on after the load has stopped."""
 PROOF_DELAYS_S: Final = (0, 10, 60, 180)
 """Proofs are of the blocks so long before the last one. A node keeps their tries for five minutes or more."""
 

@@ -45,6 +45,8 @@ class Job(NamedTuple):
     number: int
     signed_ahead: int
     """The transactions that it signs before the load begins."""
+    skipped: int = 0
+    """The first transactions of the load, which other clients send before."""
 
 
 class Clients:
@@ -101,12 +103,13 @@ def _receive(pipe: Connection) -> None:
 
 
 @contextmanager
-def running_clients(setting: Setting, signed_ahead: int) -> Iterator[Clients]:
-    """Start the client processes, which together sign `signed_ahead` transactions. Kill them in the end."""
+def running_clients(setting: Setting, signed_ahead: int, skipped: int = 0) -> Iterator[Clients]:
+    """Start the client processes, which together sign `signed_ahead` transactions after the `skipped` ones. Kill them
+    in the end."""
     clients = Clients()
     try:
         for number in range(setting.senders):
-            clients.start(Job(setting, number, signed_ahead // setting.senders))
+            clients.start(Job(setting, number, signed_ahead // setting.senders, skipped))
         yield clients
     finally:
         clients.stop()
@@ -130,6 +133,8 @@ def _transactions(job: Job) -> tuple[Iterator[_Transaction], int]:
     traffic, wallet = job.setting.traffic(), cache(wallet_of)
     if job.number >= len(traffic.users):
         return iter(()), len(traffic.users)
+    for _ in range(job.skipped):
+        traffic.next()
     signed = (
         (traffic.users[order.user], wallet(order.user).sign(order.unsigned))
         for order in iter(traffic.next, None)

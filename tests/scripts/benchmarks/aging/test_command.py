@@ -69,5 +69,6 @@ def test_a_small_run_measures_every_stretch_request_and_proof(tmp_path: Path, mo
     assert all(own["compaction_us"] is not None for own in saved["stretches"])
     assert [list(costs) for costs in saved["reads_us"].values()] == [list(REQUESTS)] * 2
     assert {own["error"] for own in saved["proofs"]} == {None}
-    assert len(saved["tables"]) == 3
+    assert saved["wallets"]["per_s"] > 0
+    assert len(saved["tables"]) == 4
     assert len(base_fees) == 1, "a fee that moves would stall a long run"
