@@ -15,6 +15,7 @@ from benchmarks.growth.setting import Setting, Style
 from benchmarks.growth.slowed.governor import Host
 from benchmarks.growth.slowed.machine import SlowedMachine
 from benchmarks.growth.watching import Watcher, check_receipts
+from benchmarks.local_cluster import COMPACTING_S_MAX, LocalCluster
 from benchmarks.ordinary.loads import Kind
 from benchmarks.results import console
 from cluster.runtime.cores import usable_cores
@@ -96,6 +97,10 @@ def run_once(setting: Setting) -> Run:
         with running_nodes(setting, genesis, code, network) as nodes:
             producer = nodes.entries[0]
             producer.run(traffic.set_up)
+            if isinstance(
+                producer, LocalCluster
+            ):  # or the load would pay for the set-up's compactions
+                producer.wait_until_idle(COMPACTING_S_MAX)
             clients.wait_until_ready()
             watcher = Watcher(setting, nodes, clients)
             with nodes.far_apart(), machine.slowed(_hosts(nodes, setting.shape.cores)):

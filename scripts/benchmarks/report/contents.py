@@ -73,7 +73,7 @@ SOURCES: Final = {
     **_growth(
         "large-state",
         "coin coin-million",
-        "--slaves 1",
+        "--slaves 1 --seconds 25",
         _RUNS._replace(without=(*_RUNS.without, "× one shard")),
     ),
     **_growth("replicas", "coin-spread", "--slaves 4 --replicas 3"),
