@@ -30,7 +30,7 @@ PROOF_CACHE_NODES_MAX: Final = 10_000
 
 PROOF_CHANGES_BYTES_MAX: Final = 2**17
 """The changed keys that a proof of an earlier state may undo: 6,000 accounts, or 2,400 slots. That takes up to half a
-second. It is two periods of saved tries, because a replica may lack one."""
+second. It is two periods of the tries that earlier releases have saved, because a replica may lack one."""
 
 
 class Proof(NamedTuple):

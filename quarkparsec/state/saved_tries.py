@@ -1,6 +1,6 @@
 """Saved tries: copy-on-write versions of a busy shard's tries, from which earlier states are proved.
 
-A proof of an earlier state undoes the changes since (`rewinding`), which is only quick for some thousand. So after
+A proof of an earlier state undoes the changes since (`rewinding`), which is only quick for some hundred. So after
 each *period* of so many changes, the tries are *saved*: from then on, a node is copied before it is first
 overwritten. A proof begins at the next saved trie, and undoes at most one period. A shard that has changed little
 saves nothing.
@@ -15,8 +15,8 @@ The copies are half of all that a busy shard stores. In the order of their hashe
 ones whenever it merges new ones. So they are grouped into *generations*, each named by its first epoch, and a search
 goes through the generations in turn. Before revision 7, the name is empty.
 
-A row costs more to write, merge and delete than its bytes do. So an epoch that fills a whole period by itself packs
-its thousands of copies into *buckets*, by the first bits of their hashes.
+A row costs more to write, merge and delete than its bytes do. So a large epoch packs its thousands of copies into
+*buckets*, by the first bits of their hashes.
 
 Most copies are branches of half a kilobyte, in which one child has changed. So three in four of those are *deltas*
 (`trie.writing`), which lead back from the node that has taken their place. That node is copied in its turn when it is
@@ -55,17 +55,20 @@ from quarkparsec.trie.nodes import NodeCache, Reference, hash_reference
 from quarkparsec.trie.writing import TrieWriter, old_branch, successor_in
 from quarkparsec.types import Epoch, Hash32
 
-PERIOD_BYTES: Final = 2**16
-"""The changed keys of one period: 3,000 accounts or 1,200 slots. A longer one copies fewer nodes near the roots, but
-makes proofs slower."""
+PERIOD_BYTES: Final = 2**13
+"""The changed keys of one period: 400 accounts or 150 slots. A longer one copies fewer nodes near the roots. But a
+proof searches for the nodes of all keys that it undoes, and shares the interpreter with a busy shard meanwhile."""
+
+LARGE_EPOCH_BYTES: Final = 2**16
+"""The changed keys from which an epoch's copies are packed: about 500 transfers, or five copies for a bucket."""
 
 GENERATION_BYTES: Final = 2**25
 """The copies of one generation: some seconds of full load. A larger one takes more compactions, and a smaller one
 makes proofs of old states slower."""
 
 CALM_GENERATION_FACTOR: Final = 8
-"""While epochs are shorter than a period, a generation grows this much larger. A proof may then have to undo changes,
-and so searches for thousands of nodes instead of a few. Such a load leaves time for compactions."""
+"""While epochs aren't large, a generation grows this much larger. Such a load leaves time for compactions, and its
+proofs may have to undo changes, and so search for hundreds of nodes instead of a few."""
 
 BUCKET_BITS: Final = 9
 """Part of the data format. A search reads one bucket of every epoch, so fewer buckets make proofs slower."""
@@ -141,11 +144,11 @@ class TrieSaver:
             copies = [copy for key, copy in pairs if key not in self._touched]
         forms = dict(copies)
         generation, filled_bytes = self._generation, self._generation_bytes
-        fills_period = size_bytes >= PERIOD_BYTES
-        most_bytes = GENERATION_BYTES * (1 if fills_period else CALM_GENERATION_FACTOR)
+        fills_period, is_large = size_bytes >= PERIOD_BYTES, size_bytes >= LARGE_EPOCH_BYTES
+        most_bytes = GENERATION_BYTES * (1 if is_large else CALM_GENERATION_FACTOR)
         if not generation or filled_bytes >= most_bytes:
             generation, filled_bytes = suffix if has_generations else b"", 0
-        layout = b"" if not generation else _PACKED if fills_period else _SINGLE
+        layout = b"" if not generation else _PACKED if is_large else _SINGLE
         batch = _copy_rows(generation, layout, forms, suffix)
         if forms or begins_period:
             batch[OLD_NODES + suffix + generation + layout] = b"".join(forms)
@@ -239,7 +242,7 @@ class SavedNodes(NodeCache):
 def _copy_rows(
     generation: bytes, layout: bytes, forms: Mapping[bytes, bytes], epoch: bytes
 ) -> WriteBatch:
-    """Return the rows of the nodes and deltas `forms`, by their hash prefixes, that the encoded `epoch` has copied."""
+    """Return the rows of the nodes and deltas `forms`, by hash prefix, that the encoded `epoch` has copied."""
     if layout != _PACKED:
         prefix = _single_prefix(generation)
         return {prefix + name + epoch: form for name, form in forms.items()}

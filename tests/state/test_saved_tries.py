@@ -1,13 +1,19 @@
 """However much changes, every earlier state has the proofs that it had then."""
 
+from itertools import islice
+
 import pytest
 
 from quarkparsec.errors import PrunedHistory
 from quarkparsec.state import saved_tries
+from quarkparsec.state.history import changes_bytes
+from quarkparsec.state.proof import prove
 from quarkparsec.state.stored import read_head
 from quarkparsec.state.tables import GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
 from quarkparsec.trie.forest import DELTA
-from tests.state.random_shard import Shard, saved_forms, saved_rows
+from tests.state.opening import working_on
+from tests.state.random_shard import TWINS, Shard, saved_forms, saved_rows
+from tests.state.words import OTHER_KEY, slot
 
 TABLES = SAVED_ROOT, GENERATION, OLD_NODE, OLD_NODES
 
@@ -15,6 +21,7 @@ TABLES = SAVED_ROOT, GENERATION, OLD_NODE, OLD_NODES
 @pytest.fixture
 def short_periods(monkeypatch):
     monkeypatch.setattr(saved_tries, "PERIOD_BYTES", 1_000)
+    monkeypatch.setattr(saved_tries, "LARGE_EPOCH_BYTES", 1_000)
     monkeypatch.setattr(saved_tries, "GENERATION_BYTES", 640)
     monkeypatch.setattr("quarkparsec.state.proof.PROOF_CHANGES_BYTES_MAX", 1_000)
 
@@ -130,11 +137,41 @@ def test_restarts_and_rewinds_begin_no_generation(monkeypatch):
     assert len(generations(shard)) == 1
 
 
-def test_a_shard_that_has_changed_little_saves_nothing():
+def test_a_shard_saves_nothing_until_it_has_changed_more_than_a_period():
     shard = Shard(0)
-    for _ in range(20):
-        shard.commit()
-    assert not any(saved_rows(shard.store, table) for table in TABLES)
+    while changes_bytes(shard.store, 0, None, 10**9) <= saved_tries.PERIOD_BYTES:
+        assert not any(saved_rows(shard.store, table) for table in TABLES)
+        shard.commit(8)
+    assert len(saved_rows(shard.store, SAVED_ROOT)) == 1
+
+
+def test_the_proof_of_a_small_block_before_large_ones_searches_for_few_nodes(monkeypatch):
+    shard, searched = Shard(0, words=3_000), []
+    unused = map(slot, range(100, 3_100))
+
+    def commit(words):
+        working = working_on(shard.state)
+        working.journal.begin_transaction(OTHER_KEY)
+        for key in words:
+            working.journal.set_storage(TWINS[0], key, 2 + shard.state.head)
+        working.journal.end_transaction()
+        sealed = shard.state.seal(
+            working, shard.state.head + 1, makes_deltas=True, has_generations=True
+        )
+        shard.store.write(sealed.batch, sync=False)
+        shard.state.commit(sealed)
+        return read_head(shard.store)
+
+    small = [commit(islice(unused, 50)) for _ in range(40)]
+    commit(map(slot, range(100, 3_100)))
+    find = saved_tries.SavedNodes.find_replaced
+    monkeypatch.setattr(
+        saved_tries.SavedNodes, "find_replaced", lambda *given: searched.append(1) or find(*given)
+    )
+    for then in small[::7]:
+        searched.clear()
+        prove(shard.store, TWINS[0], [slot(100)], then)
+        assert 0 < len(searched) < 400
 
 
 @pytest.mark.usefixtures("short_periods")

@@ -5,7 +5,7 @@
 There is one record for each run of the block (`chain.block_order`). Without this row, a gateway must fetch and decode
 an old root block, which costs twice as much as all the rest of a receipt.
 
-Only the shard that has sealed a block knows its runs. So the row is missing after a replay, and the root block serves.
+Only the shard that has sealed a block knows its runs. After a replay, the row is missing, and the root block serves.
 """
 
 import struct

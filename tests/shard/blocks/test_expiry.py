@@ -21,6 +21,7 @@ from tests.state.random_shard import Shard, saved_rows
 def shard(monkeypatch):
     """Twenty busy blocks, a minute apart."""
     monkeypatch.setattr(saved_tries, "PERIOD_BYTES", 1_000)
+    monkeypatch.setattr(saved_tries, "LARGE_EPOCH_BYTES", 1_000)
     monkeypatch.setattr("quarkparsec.state.proof.PROOF_CHANGES_BYTES_MAX", 1_000)
     shard = Shard(0)
     shard.numbers = []
