@@ -28,6 +28,9 @@ WORKING: Final = ("leading", "following", None)
 DISK_FULL_BYTES: Final = DISK_RESERVE_BYTES * 3 // 2
 """Less free space than this is a problem, not a warning: the disk's processes will soon refuse new work."""
 
+DISK_NOTICE_S: Final = 86_400
+"""How long before it will be full a disk gets a warning, as from the alert DiskFillsUp."""
+
 CERTIFICATE_NOTICE_S: Final = 14 * 86_400
 """How long before its expiry a certificate gets a warning. Automatic renewals usually come earlier."""
 
@@ -109,6 +112,7 @@ def warnings(view: Findings, now_s: float) -> list[str]:
     found += _expiring_issuers(view, now_s)
     if low := {name: free for name, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
         found.append(f"{_describe_free_space(low)}. {_FREE_SPACE}")
+    found += _filling_disks(view, now_s)
     backup = None if restores_the_head(view.backup) else view.last_backup
     if backup and now_s - backup > BACKUP_AGE_S:
         found.append(
@@ -154,6 +158,18 @@ def _low_disks(view: Findings) -> dict[str, int]:
         for process in view.processes
         if process.low_disk_bytes is not None
     }
+
+
+def _filling_disks(view: Findings, now_s: float) -> Iterator[str]:
+    """Warn about the disks that will soon be full, unless their low space is reported already."""
+    left_s = {
+        process.name: max(0, process.disk_full_at - int(now_s))
+        for process in view.processes
+        if process.disk_full_at and process.low_disk_bytes is None
+    }
+    if soon := {name: seconds for name, seconds in left_s.items() if seconds < DISK_NOTICE_S}:
+        left = format_duration(min(soon.values()))
+        yield f"The disk of {join_with_and(soon)} will be full in {left} at this rate. {_FREE_SPACE}"
 
 
 def _nearly_full_disks(view: Findings) -> dict[str, int]:

@@ -405,3 +405,12 @@ def test_the_disk_that_will_be_full_first_is_shown():
     view["processes"][2]["diskFullAt"] = hex(NOW_S + 41 * 86_400)
     assert "that of slave-1 is full in 41 d, at the last hour's rate" in drawn(view)
     assert warnings(view, NOW_S) == diagnose(view, NOW_S) == []
+
+
+@pytest.mark.parametrize(("left_s", "count"), [(86_400, 0), (86_399, 1)])
+def test_a_disk_that_will_be_full_within_a_day_gets_a_warning(left_s, count):
+    view = cluster()
+    view["processes"][2]["diskFullAt"] = hex(NOW_S + left_s)
+    words = "The disk of slave-1 will be full in 23 h at this rate"
+    assert [text.partition(". ")[0] for text in warnings(view, NOW_S)] == [words] * count
+    assert diagnose(view, NOW_S) == []
