@@ -7,6 +7,8 @@ grep and diff, status 1 means "no": a rule forbids it, or the data is damaged. S
 tried: wrong usage, no cluster, no disk. Anything else that is raised is a bug, and keeps its traceback.
 """
 
+import atexit
+import gc
 import sys
 from collections.abc import Sequence
 from copy import copy
@@ -139,6 +141,8 @@ class Command(click.Command):
         return super(Command, inert).parse_args(ctx, args)
 
     def invoke(self, ctx: click.Context) -> Any:
+        # Python's last garbage collection may clear plyvel's classes before their objects, which then print an error.
+        atexit.register(gc.freeze)
         try:
             return super().invoke(ctx)
         except BrokenPipeError:  # from `| head`; click exits quietly

@@ -101,6 +101,7 @@ def test_the_load_test_deploys_its_token_and_pays_with_it(command: Path, tmp_pat
         said = run(tmp_path, command, "loadtest", "--url", cluster.url, *flags.split())
     report = json.loads(said)
     assert (report["committed"], report["flawless"]) == (40, True)
+    assert "excepthook" not in run(tmp_path, command, "audit", "--all", "--data-dir", "data")
 
 
 @pytest.mark.processes
