@@ -1,22 +1,26 @@
 """The options of `scripts/bench aging`, its run, and its tables."""
 
 from collections.abc import Mapping, Sequence
+from pathlib import Path
 from typing import Final
 
 import orjson
 import uvloop
 
+from benchmarks.aging.disk import bytes_by_kind
 from benchmarks.aging.reads import Proof, measure_reads, subjects_of, time_proofs
-from benchmarks.aging.stretches import AgingWatcher, Stretch, scaled, stretches_of
+from benchmarks.aging.stretches import MILLION, AgingWatcher, Stretch, scaled, stretches_of
 from benchmarks.baseline import checked_out
 from benchmarks.growth.clients import Clients, running_clients
 from benchmarks.growth.counting import count
 from benchmarks.growth.nodes import Nodes
 from benchmarks.growth.setting import Setting, Style
 from benchmarks.growth.watching import Watcher
-from benchmarks.local_cluster import LocalCluster, running_cluster
+from benchmarks.local_cluster import LocalCluster, running_cluster, scratch_folder
 from benchmarks.options import commit_option, count_option
 from benchmarks.results import Results, benchmark, console
+from cluster.disk.shard_folders import shard_folder
+from quarkparsec.types import ShardId
 
 BACKLOGS_MIN: Final = 20
 """A small run gets a small backlog, so that it has this many. Its shortest stretch then spans two blocks or more."""
@@ -44,6 +48,7 @@ def aging(results: Results, transactions: int, commit: str | None) -> None:
     young_age = stretches_of(transactions)[0].stop + setting.waiting
     with (
         checked_out(commit) as code,
+        scratch_folder() as folder,
         running_clients(setting, signed_ahead=0) as clients,
         running_clients(by_wallets, signed_ahead=0, skipped=transactions) as wallets,
     ):
@@ -51,7 +56,9 @@ def aging(results: Results, transactions: int, commit: str | None) -> None:
             young, old = subjects_of(setting, (young_age, transactions))
         traffic = setting.traffic()
         genesis = _with_fixed_base_fee(traffic.genesis(1, code))
-        with running_cluster(None, 1, "--gateways", "1", genesis=genesis, code=code) as local:
+        with running_cluster(
+            None, 1, "--gateways", "1", genesis=genesis, code=code, data_dir=folder / "data"
+        ) as local:
             local.run(traffic.set_up)
             clients.wait_until_ready()
             wallets.wait_until_ready()
@@ -76,19 +83,30 @@ def aging(results: Results, transactions: int, commit: str | None) -> None:
                 time_proofs, old[0].token, watcher.samples
             )
             _show_proofs(results, proofs)
-            _measure_wallets(results, by_wallets, local, wallets, transactions)
+            later = _measure_wallets(results, by_wallets, local, wallets, transactions)
+            wallets.stop()
+        _show_disk(results, local.data_dir, transactions + later)
 
 
 def _measure_wallets(
     results: Results, setting: Setting, local: LocalCluster, wallets: Clients, age: int
-) -> None:
-    """Let `wallets` go on with the load, after `age` transfers, and show their rate. Raises Rejected, Unavailable."""
+) -> int:
+    """Let `wallets` go on with the load after `age` transfers, show their rate, and return how many they have added.
+    Raises Rejected, Unavailable."""
     watcher = Watcher(setting, Nodes([local]), wallets)
     uvloop.run(watcher.run())
     counted = results.saved["wallets"] = count(watcher.samples, watcher.first or 0)
     row = f"{age:,}", setting.waiting, counted.per_s, counted.cpu_us, counted.slave_us
     headings = "earlier transfers", "wallets", "committed/s", "CPU µs each", "in the slave"
     results.show("coin from wallets, in the end", headings, [row])
+    return watcher.samples[-1].committed
+
+
+def _show_disk(results: Results, data_dir: Path, transfers: int) -> None:
+    sizes = bytes_by_kind(data_dir / "slave-0" / shard_folder(ShardId(0)))
+    results.saved["disk_bytes"] = sizes
+    rows = [(kind, size / MILLION, size / transfers) for kind, size in sizes.items()]
+    results.show("the shard's database, in the end", ("data", "MB", "MB per million"), rows)
 
 
 def _with_fixed_base_fee(genesis: bytes) -> bytes:

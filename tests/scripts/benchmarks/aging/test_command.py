@@ -70,5 +70,6 @@ def test_a_small_run_measures_every_stretch_request_and_proof(tmp_path: Path, mo
     assert [list(costs) for costs in saved["reads_us"].values()] == [list(REQUESTS)] * 2
     assert {own["error"] for own in saved["proofs"]} == {None}
     assert saved["wallets"]["per_s"] > 0
-    assert len(saved["tables"]) == 4
+    assert all(saved["disk_bytes"].values())
+    assert len(saved["tables"]) == 5
     assert len(base_fees) == 1, "a fee that moves would stall a long run"
