@@ -19,7 +19,7 @@ from benchmarks.report.derived import (
     SUMMARY_PART,
     break_even_module,
     derived_parts,
-    disk_sentence,
+    disk_table,
     headlines,
     multiples,
 )
@@ -119,7 +119,7 @@ def write_page(root: Path, page: str) -> None:
     texts = {
         PAGE: with_parts(page, derived_parts(page)),
         README: with_parts((root / README).read_text(), {"": headlines(page)}),
-        HARDWARE: with_parts((root / HARDWARE).read_text(), {"": disk_sentence(page)}),
+        HARDWARE: with_parts((root / HARDWARE).read_text(), {"": disk_table(page)}),
         BREAK_EVEN: break_even_module(page),
     }
     for path, text in texts.items():

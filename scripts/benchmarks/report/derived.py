@@ -9,6 +9,7 @@ from itertools import takewhile
 from statistics import median
 from typing import Final
 
+from benchmarks.aging import disk
 from benchmarks.aging.stretches import AT_A_MILLION
 from benchmarks.ordinary.loads import LOADS
 from benchmarks.report.manual import markdown, parts_of, rows_of
@@ -23,6 +24,13 @@ GROWTH_PARTS: Final = (MAIN_PART, "dapps")
 GAIN_MIN: Final = 1.2
 """A smaller multiple of one shard isn't worth the further processes, and is hard to tell from chance."""
 
+_KEPT: Final = {
+    disk.BLOCKS: "for good, or as `--keep-blocks` says",
+    disk.STATE: "for good",
+    disk.STATE_HISTORY: "for `history_ms`, a day; on an archive, as long as the blocks",
+    disk.PROOF_NODES: "for `--history.proofs`, 5 minutes; on an archive, 90",
+}
+
 _Row = dict[str, str]
 
 
@@ -35,22 +43,29 @@ def derived_parts(page: str) -> dict[str, str]:
 
 
 def headlines(page: str) -> str:
-    """Return the README's figures."""
+    """Return the README's figures. Its rates are those of an aged chain, and new chains only give multiples."""
     part = parts_of(page)[MAIN_PART]
     machine = re.sub(r"(?<= cores).*", "", machine_of(part) or "")
     return (
-        f"{code_of(part)}, on {machine}. On an idle devnet, a receipt takes {_idle_latency_ms(page)} ms.\n\n"
-        f"{_anvil_table(page)}\n{_growth_table(page)}"
+        f"{code_of(part)}, on {machine}. On an idle devnet, a receipt takes {_idle_latency_ms(page)} ms. "
+        f"{_anvil_sentence(page)}\n"
+        f"{_aged_table(page)}\n{_growth_table(page, has_rates=False)}"
     )
 
 
-def disk_sentence(page: str) -> str:
-    """Return how much disk a million transactions take, for the page on hardware."""
-    aged = _stretches(page)[-1]
-    return (
-        f"A million transfers of a token take {aged['disk, MB per million']} MB, on average over "
-        f"[{_end_of(aged)} of them](../performance.md#age-and-a-large-state), of which a quarter pay new holders.\n"
+def disk_table(page: str) -> str:
+    """Return how much disk a million transactions take, and for how long, for the page on hardware."""
+    sizes = {
+        row["data"]: _number(row["MB per million"])
+        for row in rows_of(page, "aging")
+        if "data" in row and row["data"] != disk.PROOF_NODES
+    }
+    # Most old trie nodes have expired by the end, so they are the rest of a chain on which none has.
+    sizes[disk.PROOF_NODES] = _number(_at_a_million(page)["disk, MB per million"]) - sum(
+        sizes.values()
     )
+    rows = [(kind, f"{round(size, -1):,}", _KEPT[kind]) for kind, size in sizes.items()]
+    return markdown(Figures("", ("data", "MB for a million transfers", "kept"), rows))
 
 
 def summary_part(page: str) -> str:
@@ -69,9 +84,10 @@ def summary_part(page: str) -> str:
     ]
     return (
         f"**The machine:** {machine}. A table from another machine says so.\n\n"
-        f"{_anvil_table(page)}\n{_growth_table(page)}\n"
+        f"{_aged_table(page, elsewhere('aging'))}\n{_anvil_table(page)}\n"
+        f"{_growth_table(page, has_rates=True)}\n"
         f"- **[The check of slowed time](#slowed-time):** one shard's rate differs by {error} from the true one.\n"
-        f"- **These chains are young.** After {_end_of(aged)} transfers at full speed, one shard "
+        f"- **Age costs speed.** After {_end_of(aged)} transfers at full speed, one shard "
         f"[has {aged['of the first rate']} of its first rate](#age-and-a-large-state){elsewhere('aging')}. "
         f"Among a million holders, it has {large / small:.2f} of its usual one{elsewhere('large-state')}.\n"
         f"- **[Latency](#latency):** on an idle devnet, a receipt takes {_idle_latency_ms(page)} ms"
@@ -84,16 +100,31 @@ def summary_part(page: str) -> str:
 
 def _anvil_table(page: str) -> str:
     rows = [(_label(row), row["one shard/s"], row["anvil/s"]) for row in rows_of(page, "anvil")]
-    label = _label({"load": "coin", "style": "batches"})
-    rows += [
-        (f"{label}, after a million of them (another run)", row["committed/s"], "")
-        for row in _stretches(page)
-        if _number(_end_of(row)) == AT_A_MILLION.stop
+    return markdown(Figures("", ("the same on a new chain", "one shard", "anvil"), rows))
+
+
+def _anvil_sentence(page: str) -> str:
+    shares = (
+        f"{_number(row['one shard/s']) / _number(row['anvil/s']):.1f} times as much from {row['style']}"
+        for row in rows_of(page, "anvil")
+    )
+    return f"On a new chain, one shard commits {' and '.join(shares)} as anvil, Foundry's node in Rust.\n"
+
+
+def _aged_table(page: str, note: str = "") -> str:
+    ages = [("batches", _end_of(row), row) for row in (_at_a_million(page), _stretches(page)[-1])]
+    ages += [
+        ("wallets", row["earlier transfers"], row)
+        for row in rows_of(page, "aging")
+        if "wallets" in row
+    ]
+    rows = [
+        (f"{_label({'load': 'coin', 'style': style})}, after {age} of them", row["committed/s"])
+        for style, age, row in ages
     ]
     headings = (
         "committed per second, in true time, with the client on the same cores",
-        "one shard",
-        "anvil",
+        f"one shard{note}",
     )
     return markdown(Figures("", headings, rows))
 
@@ -103,22 +134,30 @@ def _stretches(page: str) -> list[_Row]:
     return [row for row in rows_of(page, "aging") if "transfers" in row]
 
 
+def _at_a_million(page: str) -> _Row:
+    (row,) = (row for row in _stretches(page) if _number(_end_of(row)) == AT_A_MILLION.stop)
+    return row
+
+
 def _end_of(stretch: _Row) -> str:
     return stretch["transfers"].split()[-1]
 
 
-def _growth_table(page: str) -> str:
+def _growth_table(page: str, *, has_rates: bool) -> str:
     loads = _by_load(page)
     sizes = sorted({slaves for own in loads.values() for slaves in own})
+    sizes = sizes if has_rates else [size for size in sizes if size != 1]
 
     def cell(row: _Row) -> str:
+        if not has_rates:
+            return f"**{float(row['× one shard']):.1f} ×** ({row['cores used']} cores)"
         multiple = "" if row["slaves"] == "1" else f"**{float(row['× one shard']):.1f} ×**, "
         return f"{row['committed/s']} ({multiple}{row['cores used']} cores)"
 
     rows = [(label, *(cell(own[size]) for size in sizes)) for label, own in loads.items()]
     is_slowed = any(row["slowdown"] != "1" for own in loads.values() for row in own.values())
     headings = (
-        f"with a core for each process, in {'slowed' if is_slowed else 'true'} time",
+        f"on a new chain, with a core for each process, in {'slowed' if is_slowed else 'true'} time",
         *("one shard" if size == 1 else f"{size} slaves" for size in sizes),
     )
     return markdown(Figures("", headings, rows))

@@ -7,9 +7,10 @@ import subprocess
 from pathlib import Path
 
 import pytest
+from benchmarks.aging.disk import BLOCKS, PROOF_NODES
 from benchmarks.report.command import write_manual, write_report
 from benchmarks.report.contents import SOURCES, command_of
-from benchmarks.report.derived import break_even_module, derived_parts, disk_sentence, headlines
+from benchmarks.report.derived import break_even_module, derived_parts, disk_table, headlines
 from benchmarks.report.manual import (
     BREAK_EVEN,
     CHART,
@@ -123,13 +124,17 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
     assert list(tables_of(parts_of(page)["requests"])) == ["CPU"]
     label = "| transfers of a stablecoin, from wallets |"
-    for derived in parts_of(readme)[""], parts_of(page)["summary"]:
-        assert f"{label} 999 | 888 |\n" in derived
-        assert (
-            f"{label} 1,000 (1.5 cores) | ~2,222 (**2.2 ×**, 5.5 cores) | 3,333 (**3.3 ×**"
-            in derived
-        )
-        assert "in slowed time | one shard | 4 slaves | 16 slaves |" in derived
+    summary = parts_of(page)["summary"]
+    assert f"{label} 999 | 888 |\n" in summary
+    assert (
+        f"{label} 1,000 (1.5 cores) | ~2,222 (**2.2 ×**, 5.5 cores) | 3,333 (**3.3 ×**" in summary
+    )
+    assert "in slowed time | one shard | 4 slaves | 16 slaves |" in summary
+    assert "commits 1.1 times as much from wallets as anvil" in readme
+    assert f"{label} **2.2 ×** (5.5 cores) | **3.3 ×**" in readme
+    assert "in slowed time | 4 slaves | 16 slaves |" in readme
+    assert "2,222" not in readme, "its rates are those of an aged chain"
+    for derived in parts_of(readme)[""], summary:
         assert "a receipt takes 44 ms." in derived
         assert machine_of(parts_of(page)["growth"]).partition(" cores")[0] in derived
     assert "differs by -7%" in parts_of(page)["summary"]
@@ -183,7 +188,7 @@ def test_shards_pay_from_the_size_from_which_on_the_median_load_gains_a_fifth(
 def test_the_readme_shows_the_rate_after_a_million_transfers(root: Path) -> None:
     rows = [
         ("20,000 to 120,000", "900", "1.00", "30"),
-        ("800,000 to 1,000,000", "777", "0.86", "20"),
+        ("800,000 to 1,000,000", "777", "0.86", "1,720"),
         ("9,500,000 to 10,000,000", "450", "0.50", "1,010"),
     ]
     tables = [
@@ -193,12 +198,20 @@ def test_the_readme_shows_the_rate_after_a_million_transfers(root: Path) -> None
             rows,
         ),
         Figures("requests", ("request", "old ÷ young"), [("a read", "1.10")]),
+        Figures(
+            "wallets", ("earlier transfers", "wallets", "committed/s"), [("9,000", "4", "55")]
+        ),
+        Figures("database", ("data", "MB per million"), [(BLOCKS, "1,011"), (PROOF_NODES, "1")]),
     ]
     write_manual(root, "aging", SOURCES["aging"], tables)
-    assert "after a million of them (another run) | 777 |  |\n" in (root / README).read_text()
+    readme, hardware = (root / README).read_text(), (root / HARDWARE).read_text()
+    assert "from batches, after 1,000,000 of them | 777 |\n" in readme
+    assert "from batches, after 10,000,000 of them | 450 |\n" in readme
+    assert "from wallets, after 9,000 of them | 55 |\n" in readme
     summary = parts_of((root / PAGE).read_text())["summary"]
     assert "After 10,000,000 transfers at full speed, one shard [has 0.50 of" in summary
-    assert "take 1,010 MB, on average over [10,000,000 of" in (root / HARDWARE).read_text()
+    assert f"| {BLOCKS} | 1,010 |" in hardware
+    assert f"| {PROOF_NODES} | 710 |" in hardware
 
 
 def test_a_stamp_names_the_code_that_has_run(root: Path) -> None:
@@ -339,7 +352,7 @@ def test_the_page_has_no_times_sizes_or_tables_of_its_own() -> None:
 
 
 def test_the_readme_and_the_page_on_hardware_show_the_figures_of_the_page() -> None:
-    assert parts_of((ROOT / HARDWARE).read_text()) == {"": disk_sentence(TEXT)}
+    assert parts_of((ROOT / HARDWARE).read_text()) == {"": disk_table(TEXT)}
     assert parts_of((ROOT / README).read_text()) == {"": headlines(TEXT)}
 
 
