@@ -23,7 +23,7 @@ interpreter."""
 IDLE_MS: Final = 3_000
 """A database without a new block of transactions for this long is idle."""
 
-_ROW_BYTES, _BUCKET_BYTES = 100, 1_500
+_ROW_BYTES, _BUCKET_ROW_BYTES = 100, 1_500
 """About as much as a deleted row frees, and a bucket of saved trie nodes."""
 
 _FREED_BYTES_MIN: Final = 2**18
@@ -74,7 +74,7 @@ class Pruning:
         if batch := self._pruner.next_batch():
             self._store.write(batch, sync=False)
             buckets = sum(map(is_bucket_key, batch))
-            self._freed_bytes += _BUCKET_BYTES * buckets + _ROW_BYTES * (len(batch) - buckets)
+            self._freed_bytes += _BUCKET_ROW_BYTES * buckets + _ROW_BYTES * (len(batch) - buckets)
             return True
         if self._freed_bytes >= max(_FREED_BYTES_MIN, self._store.size_bytes() // 4):
             self._freed_bytes, self._compacted_to = 0, self._compacted_to or b""

@@ -5,18 +5,19 @@ each *period* of so many changes, the tries are *saved*: from then on, a node is
 overwritten. A proof begins at the next saved trie, and undoes at most one period. A shard that has changed little
 saves nothing.
 
-    SAVED_ROOT   epoch                             → the state root that was saved after it
-    GENERATION   generation, 0, hash prefix, epoch → a node that this epoch has overwritten, or a delta
-    GENERATION   generation, 1, bucket, epoch      → several of those, by their hash prefixes, in MessagePack
-    OLD_NODES    epoch, generation, 0 or 1         → all hash prefixes of the epoch
-    OLD_NODE     hash prefix, epoch                → one node or delta, in blocks before revision 7 of the rules
+    SAVED_ROOT   epoch                                     → the state root that was saved after it
+    GENERATION   generation, bucket, 0, hash prefix, epoch → a node that this epoch has overwritten, or a delta
+    GENERATION   generation, bucket, 1, epoch              → several of those, by hash prefix, in MessagePack
+    OLD_NODES    epoch, generation, 0 or 1                 → all hash prefixes of the epoch
+    OLD_NODE     hash prefix, epoch                        → one node or delta, before revision 7 of the rules
 
 The copies are half of all that a busy shard stores. In the order of their hashes alone, LevelDB would rewrite old
 ones whenever it merges new ones. So they are grouped into *generations*, each named by its first epoch, and a search
 goes through the generations in turn. Before revision 7, the name is empty.
 
 A row costs more to write, merge and delete than its bytes do. So a large epoch packs its thousands of copies into
-*buckets*, by the first bits of their hashes.
+*buckets*, by the first bits of their hashes. Single copies sort among the buckets, or a search would have to pass
+all of them once they have expired.
 
 Most copies are branches of half a kilobyte, in which one child has changed. So three in four of those are *deltas*
 (`trie.writing`), which lead back from the node that has taken their place. That node is copied in its turn when it is
@@ -75,7 +76,7 @@ BUCKET_BITS: Final = 9
 
 _SINGLE, _PACKED = b"\0", b"\1"
 _BUCKET_BYTES: Final = 2
-_BUCKETS: Final = [_PACKED + number.to_bytes(_BUCKET_BYTES) for number in range(2**BUCKET_BITS)]
+_BUCKETS: Final = [number.to_bytes(_BUCKET_BYTES) for number in range(2**BUCKET_BITS)]
 
 SENTINELS: Final = {GENERATION: b"", OLD_NODES: b""}
 """Rows that sort before all others of their tables, and are never deleted. Both tables expire from their beginning.
@@ -225,11 +226,11 @@ class SavedNodes(NodeCache):
         `first` on."""
         suffix = encode_epoch(first)
         for generation in self._generations[max(0, bisect(self._generations, suffix) - 1) :]:
-            single = self._rows(_single_prefix(generation) + name, suffix)
+            single = self._rows(_single_prefix(generation, name), suffix)
             if not generation:
                 yield from single
                 continue
-            buckets = self._rows(GENERATION + generation + _bucket_of(name), suffix)
+            buckets = self._rows(_packed_prefix(generation, _bucket_of(name)), suffix)
             likely = ((epoch, msgpack.decode(row)) for epoch, row in buckets if name in row)
             yield from merge(single, ((at, forms[name]) for at, forms in likely if name in forms))
 
@@ -244,17 +245,24 @@ def _copy_rows(
 ) -> WriteBatch:
     """Return the rows of the nodes and deltas `forms`, by hash prefix, that the encoded `epoch` has copied."""
     if layout != _PACKED:
-        prefix = _single_prefix(generation)
-        return {prefix + name + epoch: form for name, form in forms.items()}
+        return {_single_prefix(generation, name) + epoch: form for name, form in forms.items()}
     buckets = defaultdict[bytes, dict[bytes, bytes]](dict)
     for name, form in forms.items():
         buckets[_bucket_of(name)][name] = form
-    prefix = GENERATION + generation
-    return {prefix + bucket + epoch: msgpack.encode(own) for bucket, own in buckets.items()}
+    return {
+        _packed_prefix(generation, bucket) + epoch: msgpack.encode(own)
+        for bucket, own in buckets.items()
+    }
 
 
-def _single_prefix(generation: bytes) -> bytes:
-    return GENERATION + generation + _SINGLE if generation else OLD_NODE
+def _single_prefix(generation: bytes, name: bytes) -> bytes:
+    if not generation:
+        return OLD_NODE + name
+    return b"".join((GENERATION, generation, _bucket_of(name), _SINGLE, name))
+
+
+def _packed_prefix(generation: bytes, bucket: bytes) -> bytes:
+    return GENERATION + generation + bucket + _PACKED
 
 
 def _bucket_of(name: bytes) -> bytes:
@@ -263,7 +271,8 @@ def _bucket_of(name: bytes) -> bytes:
 
 def is_bucket_key(key: bytes) -> bool:
     """Return whether the row with `key` holds many copies."""
-    return key.startswith(GENERATION) and key.startswith(_PACKED, len(GENERATION) + EPOCH_BYTES)
+    layout_at = len(GENERATION) + EPOCH_BYTES + _BUCKET_BYTES
+    return key.startswith(GENERATION) and key.startswith(_PACKED, layout_at)
 
 
 def _generations_from(reader: Reader, first: int) -> Iterator[bytes]:
@@ -297,9 +306,9 @@ def saved_trie_deletions(copied: CopiedNodes) -> WriteBatch:
     epoch, generation, layout, names = copied
     suffix = encode_epoch(epoch)
     if layout == _PACKED:
-        nodes = [GENERATION + generation + bucket + suffix for bucket in _BUCKETS]
+        nodes = [_packed_prefix(generation, bucket) + suffix for bucket in _BUCKETS]
     else:
-        prefix, starts = _single_prefix(generation), range(0, len(names), NAME_BYTES)
-        nodes = [prefix + names[start : start + NAME_BYTES] + suffix for start in starts]
+        copies = (names[start : start + NAME_BYTES] for start in range(0, len(names), NAME_BYTES))
+        nodes = [_single_prefix(generation, name) + suffix for name in copies]
     lists = OLD_NODES + suffix + generation + layout, SAVED_ROOT + encode_epoch(epoch - 1)
     return dict.fromkeys((*nodes, *lists))

@@ -1,6 +1,6 @@
 """However much changes, every earlier state has the proofs that it had then."""
 
-from itertools import islice
+from itertools import groupby, islice
 
 import pytest
 
@@ -73,6 +73,8 @@ def test_large_epochs_are_packed_and_deltas_lead_through_both_layouts(monkeypatc
         new = set(saved_rows(shard.store, GENERATION)) - before
         assert {saved_tries.is_bucket_key(key) for key, _ in new} == {changes == 40}
     assert len(saved_forms(shard.store)) > len(saved_rows(shard.store, GENERATION))
+    layouts = [saved_tries.is_bucket_key(key) for key, _ in saved_rows(shard.store, GENERATION)]
+    assert max(len([*run]) for _, run in groupby(layouts)) < len(layouts) // 5, "they are mixed"
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
     shard.store.write(shard.state.rewind(first), sync=False)
     assert not any(saved_rows(shard.store, table) for table in TABLES)
