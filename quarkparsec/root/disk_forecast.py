@@ -11,9 +11,15 @@ SAMPLE_MS: Final = 60_000
 SAMPLES_MAX: Final = 61
 """The samples that span an hour."""
 
+SAMPLES_MIN: Final = 6
+"""The samples of the first forecast."""
+
 OUTLIERS: Final = 2
 """How many of the largest and of the smallest changes between samples are ignored. A file that is copied to the disk,
 or deleted, must not be taken for a rate."""
+
+CHANGES_PER_OUTLIER: Final = 20
+"""Fewer changes have fewer outliers. Otherwise a load that comes in bursts would be ignored, too."""
 
 HORIZON_S: Final = 10 * 365 * 86_400
 """A disk that lasts longer has no forecast."""
@@ -37,7 +43,7 @@ class DiskForecast:
         if now_ms < self._began_ms + SAMPLE_MS:
             return
         self._samples.append((now_ms, self._most_bytes))
-        self._began_ms, self._most_bytes = now_ms, 0
+        self._began_ms, self._most_bytes = now_ms, free_bytes
         rate, usable_bytes = self._used_bytes_per_s(), max(0, free_bytes - self._reserve_bytes)
         is_filling = usable_bytes < rate * HORIZON_S
         self.full_at_s = now_s + round(usable_bytes / rate) if is_filling else None
@@ -48,4 +54,7 @@ class DiskForecast:
             1_000 * (free_before - free_after) / (after_ms - before_ms)
             for (before_ms, free_before), (after_ms, free_after) in pairwise(self._samples)
         )
-        return fmean(rates[OUTLIERS:-OUTLIERS] or [0])
+        if len(self._samples) < SAMPLES_MIN:
+            return 0
+        outliers = min(OUTLIERS, len(rates) // CHANGES_PER_OUTLIER)
+        return fmean(rates[outliers : len(rates) - outliers])

@@ -41,6 +41,19 @@ def test_the_first_forecast_comes_after_six_minutes():
     assert left_s(free, 360) == 640
 
 
+def test_bursts_count_in_the_first_minutes():
+    def free(second):
+        return (1_000 - 100 * (second > 90) - 100 * (second > 210)) * MB
+
+    assert left_s(free, 360) == 800 * 300 // 200
+
+
+@pytest.mark.parametrize(("minutes", "counts"), [(20, True), (21, False)])
+def test_a_single_file_is_ignored_after_twenty_changes(minutes, counts):
+    left = left_s(lambda second: (1_000 - 100 * (second > 300)) * MB, 60 * minutes)
+    assert (left is not None) == counts
+
+
 def test_only_the_last_hour_counts():
     def free(second):
         return (10_000 - min(second, 3_600)) * MB
