@@ -28,7 +28,7 @@ _KEPT: Final = {
     disk.BLOCKS: "for good, or as `--keep-blocks` says",
     disk.STATE: "for good",
     disk.STATE_HISTORY: "for `history_ms`, a day; on an archive, as long as the blocks",
-    disk.PROOF_NODES: "for `--history.proofs`, 5 minutes; on an archive, 90",
+    disk.PROOF_NODES: "for `--history.proofs`, 5 minutes; on an archive, 90 minutes",
 }
 
 _Row = dict[str, str]
