@@ -59,8 +59,9 @@ TRANSACTIONS_PER_WALLET: Final = 4
 SAFETY_EVENTS: Final = 3_000
 """The length of the phase with faults, in events."""
 
-OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.BORN, rows.RULES)
-"""What may differ between replicas. Any epoch between a split and the first block afterwards will do for BORN."""
+OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.BORN, rows.RULES, rows.INCLUSION)
+"""What may differ between replicas. Any epoch between a split and the first block afterwards will do for BORN.
+A replica that has replayed a block lacks its INCLUSION; the checker compares the others with the root blocks."""
 
 SMALL_LIMITS: Final = (
     (stream, "KEPT_WRITES_MAX", (1, 2, 4, 16)),
@@ -311,7 +312,7 @@ class ReplicatedWorld(World):
 def rows_of(replica: Replica) -> dict[bytes, bytes]:
     """What all replicas of a shard must have."""
     found = dict(replica.disk.scan(b"", b"\xff" * 8))
-    return {key: value for key, value in found.items() if key not in OWN_ROWS}
+    return {key: value for key, value in found.items() if not key.startswith(OWN_ROWS)}
 
 
 def _block_on(replica: Replica, root: RootBlock) -> ShardBlock | None:
