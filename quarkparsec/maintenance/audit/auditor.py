@@ -321,6 +321,7 @@ class Auditor:
                         self._genesis, BlockStore(store), summaries[shard_id], report
                     )
                     audit.check(fees_allowed(root, parent, shard_id), root.rules)
+                    check_inclusions(root, shard_id, BlockStore(store), report)
         if root.is_true:
             with self.findings.at(root.number, None, "root chain") as report:
                 stores = {
@@ -328,7 +329,6 @@ class Auditor:
                     for participant in root.participants
                 }
                 check_list_roots(root, stores, report)
-                check_inclusions(root, stores, report)
 
     def _legs(self, root: RootBlock, shard_count: int) -> EpochLegs:
         """Read the cross-shard records of all shard blocks of `root`, an epoch of `shard_count` shards.

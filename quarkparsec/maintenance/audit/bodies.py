@@ -90,17 +90,15 @@ def check_list_roots(
 
 
 def check_inclusions(
-    root: RootBlock, stores: Mapping[ShardId, BlockStore], report: ReportFinding
+    root: RootBlock, shard_id: ShardId, blocks: BlockStore, report: ReportFinding
 ) -> None:
-    """Report each shard that has stored another place for its transactions than they have in `root`. Raises
-    Corrupt."""
-    for shard_id in root.order.shards:
-        runs = root.order.runs_of(shard_id)
-        for position in (end for run in runs for end in (run.positions[0], run.positions[-1])):
-            stored = stores[shard_id].inclusion(TransactionPlace(root.number, position))
+    """Report if a shard's `blocks` have another place for its transactions than `root` does. Raises Corrupt."""
+    for run in root.order.runs_of(shard_id):
+        for position in (run.positions[0], run.positions[-1]):
+            stored = blocks.inclusion(TransactionPlace(root.number, position))
             if stored and Inclusion.decode(stored) != Inclusion.of(root, shard_id, position):
-                report(f"shard {shard_id} has stored a wrong place for transaction {position}")
-                break
+                report(f"transaction {position} has a wrong stored place in the root block")
+                return
 
 
 class BodyAudit:

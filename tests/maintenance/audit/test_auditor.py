@@ -349,7 +349,7 @@ TAMPERINGS = [
     Tampering(one_node_too_many, "state", "1 stored trie nodes belong to no trie"),
     Tampering(another_transactions_root, "root chain", "transactions_root doesn't match"),
     Tampering(another_receipts_root, "root chain", "receipts_root doesn't match"),
-    Tampering(another_inclusion, "root chain", "has stored a wrong place"),
+    Tampering(another_inclusion, "block", "has a wrong stored place"),
     Tampering(rules_that_nobody_recorded, "root chain", "rules aren't those"),
     Tampering(a_change_back_to_cancun, "root chain", "rules that no chain can have"),
     Tampering(a_change_for_the_past, "root chain", "recorded too late"),
@@ -484,7 +484,7 @@ def _forget_last_root_block(databases: ChainDatabases) -> None:
 # --- several replicas
 
 
-@pytest.mark.parametrize("table", [ACCOUNT, ACCOUNT_NODE, block_rows.ENTRY])
+@pytest.mark.parametrize("table", [ACCOUNT, ACCOUNT_NODE, block_rows.ENTRY, block_rows.INCLUSION])
 def test_damage_in_a_secondary_is_found_and_names_its_slave(table: bytes) -> None:
     databases = sample_databases()
     secondary = databases.shard.snapshot()
