@@ -71,6 +71,8 @@ GENERATION: Final = b"z"
 of any other table overlap the file that reaches into the next table, and are written again at each level."""
 SAVED_ROOT: Final = b"q"
 OLD_NODES: Final = b"w"
+SAVED_TRIES: Final = OLD_NODE, GENERATION, SAVED_ROOT, OLD_NODES
+"""The tables that depend on when a replica was started."""
 GARBAGE: Final = b"g"
 GARBAGE_STORAGE: Final = GARBAGE + b"s"
 GARBAGE_BLOCKS_KEY: Final = GARBAGE + b"b"

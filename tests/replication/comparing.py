@@ -3,10 +3,10 @@
 from quarkparsec.shard.blocks import rows
 from quarkparsec.shard.index.segments import INDEX
 from quarkparsec.shard.queries.state_pages import state_page
-from quarkparsec.state.tables import ACCOUNT, GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT, STORAGE
+from quarkparsec.state.tables import ACCOUNT, SAVED_TRIES, STORAGE
 from tests.serializability.violation import require
 
-OWN_ROWS = b"p:", rows.INCLUSION, INDEX, GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
+OWN_ROWS = b"p:", rows.INCLUSION, INDEX, *SAVED_TRIES
 """What each replica notes for itself, or derives at its own pace."""
 
 

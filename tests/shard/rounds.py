@@ -48,6 +48,7 @@ from quarkparsec.shard.txpool.rules import AdmissionRules
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.place import Place
 from quarkparsec.state.shard_state import ShardState, create_state
+from quarkparsec.state.tables import SAVED_TRIES
 from quarkparsec.types import Epoch, Gas, Hash32, Recipient, ShardId, Wei, home_key, shard_of
 from quarkparsec.wire.epoch import Tickets
 from quarkparsec.wire.load import LegPlan
@@ -342,11 +343,19 @@ class RoundHarness:
     ) -> None:
         """Check that the encoding of `built` gives the same block, receipts and writes. `watch` sees the replay."""
         block = ShardBlock.decode(built.block.encode())
-        again = replay(self.replay_state(shard_id), block, self.opening(), watch)
+        state = self.replay_state(shard_id)
+        again = replay(state, block, self.opening(), watch)
         assert again.block == built.block
         assert again.receipts == built.receipts
         assert again.summary == built.summary
-        assert again.state.batch == built.state.batch
+        first, second = (dict(each.state.batch) for each in (built, again))
+        if state is not self.states[shard_id]:
+            # A restart counts only the changes that the history still has, so it may save the tries at other blocks.
+            first, second = (
+                {key: row for key, row in batch.items() if not key.startswith(SAVED_TRIES)}
+                for batch in (first, second)
+            )
+        assert first == second
 
     def replay_state(self, shard_id: ShardId) -> ShardState:
         """Return the state on which the block of `shard_id` is replayed."""

@@ -23,7 +23,7 @@ _TABLES: Final[Mapping[str, tuple[bytes, ...]]] = {
     ),
     STATE: (tables.ACCOUNT, tables.STORAGE, tables.CODE, tables.ACCOUNT_NODE, tables.STORAGE_NODE),
     STATE_HISTORY: (tables.DIFF, tables.CHANGED),
-    PROOF_NODES: (tables.GENERATION, tables.OLD_NODE, tables.OLD_NODES, tables.SAVED_ROOT),
+    PROOF_NODES: tables.SAVED_TRIES,
 }
 
 

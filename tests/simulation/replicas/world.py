@@ -34,6 +34,7 @@ from quarkparsec.root.store import RootStore
 from quarkparsec.root.topology import SlavePlace
 from quarkparsec.shard import events as shard_events
 from quarkparsec.shard.blocks import rows
+from quarkparsec.state.tables import SAVED_TRIES
 from quarkparsec.types import ShardId
 from tests.serializability.audit import Audit, committed_block
 from tests.serializability.violation import Violation, require
@@ -59,7 +60,14 @@ TRANSACTIONS_PER_WALLET: Final = 4
 SAFETY_EVENTS: Final = 3_000
 """The length of the phase with faults, in events."""
 
-OWN_ROWS: Final = (rows.INCARNATION, rows.SEALED, rows.BORN, rows.RULES, rows.INCLUSION)
+OWN_ROWS: Final = (
+    rows.INCARNATION,
+    rows.SEALED,
+    rows.BORN,
+    rows.RULES,
+    rows.INCLUSION,
+    *SAVED_TRIES,
+)
 """What may differ between replicas. Any epoch between a split and the first block afterwards will do for BORN.
 A replica that has replayed a block lacks its INCLUSION; the checker compares the others with the root blocks."""
 
