@@ -23,7 +23,9 @@ def left_out(reports):
     lines = [
         f"{count:6}  {reason}\n" for reason, count in Counter(map(_reason, skips)).most_common()
     ]
-    heading = "\nThese tests were left out. docs/testing.md says how to get what they need.\n"
+    heading = (
+        "\nThese tests were left out. docs/internals/testing.md says how to get what they need.\n"
+    )
     return "".join([heading, *lines]) if lines else ""
 
 

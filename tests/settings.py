@@ -1,4 +1,4 @@
-"""The environment variables that choose how much the tests run. docs/testing.md lists them."""
+"""The environment variables that choose how much the tests run. docs/internals/testing.md lists them."""
 
 import os
 

@@ -8,6 +8,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The gateway at {{ $labels.instance }} doesn't answer"
+          runbook: docs/runbook/processes.md#a-gateway-doesnt-answer
           description: >-
             Wallets can't use it, and if it runs in the master's process, the chain has stopped. Check its host and its
             log, and restart it. If wallets do reach it, check --no-metrics and --http.vhosts.
@@ -18,6 +19,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No master leads, or it accepts no new work"
+          runbook: docs/runbook/processes.md#the-chain-has-stopped
           description: >-
             `quarkparsec status` says why. Start the masters and the etcd members that are down, or make room on
             the master's disk.
@@ -32,6 +34,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Transactions wait, but no block is committed"
+          runbook: docs/runbook/processes.md#the-chain-has-stopped
           description: >-
             Read the leading master's log, and check whether its disk hangs. Then restart it.
 
@@ -43,9 +46,10 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A transaction in shard {{ $labels.shard }} could run, but has waited for {{ $value | humanizeDuration }}"
+          runbook: docs/runbook/transactions.md#a-transaction-starves
           description: >-
             `quarkparsec status` names it, and any shard that is down. Otherwise check the load of the hosts, and
-            spread it with `quarkparsec reshard` and `quarkparsec rebalance`. See docs/how-to/alerts.md.
+            spread it with `quarkparsec reshard` and `quarkparsec rebalance`.
 
       - alert: ClockInDoubt
         expr: max without (instance) (quarkparsec_clock_warning) == 1
@@ -53,9 +57,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The master's clock and the chain's time disagree"
+          runbook: docs/runbook/clocks.md#the-masters-clock-is-in-doubt
           description: >-
             A producer goes on with the chain's time, and a follower may wait. `quarkparsec status` says more. Set the
-            clock, or run `quarkparsec confirm-clock` if it is right. See docs/how-to/clocks.md.
+            clock, or run `quarkparsec confirm-clock` if it is right.
 
       # It goes on firing while a master restarts.
       - alert: ProducerLied
@@ -63,18 +68,20 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The producer has signed an invalid block, or two blocks of one number"
+          runbook: docs/runbook/producer.md#the-producer-has-lied
           description: >-
             This follower stays at its last good block. `quarkparsec status` names the file with the evidence, which
-            `quarkparsec verify` checks on any node. Tell the chain's other users. See docs/concepts/network.md.
+            `quarkparsec verify` checks on any node. Tell the chain's other users.
 
       - alert: MemberLied
         expr: max without (instance) (max_over_time(quarkparsec_member_lied[1m])) == 1
         labels: {severity: critical}
         annotations:
           summary: "The member {{ $labels.member }} has signed two histories"
+          runbook: docs/runbook/members.md#a-member-has-lied
           description: >-
             Its key may be stolen. `quarkparsec status` names the file with the evidence, which `quarkparsec verify`
-            checks. Tell the other members, and replace that key. See docs/how-to/members.md.
+            checks. Tell the other members, and replace that key.
 
       - alert: FinalizedStandsStill
         expr: >-
@@ -83,6 +90,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Too few members sign, so no block is certified"
+          runbook: docs/runbook/members.md#finality-stalls
           description: >-
             Blocks go on, but bridges and exchanges wait. MemberMissing and `quarkparsec status` say who doesn't sign.
 
@@ -92,9 +100,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Blocks and states that aren't finalized take {{ $value | humanize1024 }}B in each replica"
+          runbook: docs/runbook/members.md#finality-stalls
           description: >-
-            Nothing after the finalized block is pruned. Bring the missing members back, or enlarge the disks. See
-            docs/how-to/members.md.
+            Nothing after the finalized block is pruned. Bring the missing members back, or enlarge the disks.
 
       - alert: MemberMissing
         expr: max without (instance) (quarkparsec_member_signing) == 0
@@ -102,17 +110,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The member {{ $labels.member }} doesn't sign"
+          runbook: docs/runbook/members.md#finality-stalls
           description: >-
-            Ask its operator to run `quarkparsec status` there, which says why. See docs/how-to/members.md.
+            Ask its operator to run `quarkparsec status` there, which says why.
 
       - alert: BlocksLost
         expr: max without (instance) (max_over_time(quarkparsec_lost_blocks[1m])) > 0
         labels: {severity: critical}
         annotations:
           summary: "A later producer has replaced this cluster's last blocks"
+          runbook: docs/runbook/producer.md#a-cluster-has-orphaned-blocks
           description: >-
             The cluster shows no blocks any more. Stop it, run `quarkparsec rewind`, and follow the new producer.
-            See docs/how-to/handover.md.
 
       - alert: ProducerNotSigning
         expr: >-
@@ -122,9 +131,10 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The producer doesn't sign its blocks"
+          runbook: docs/runbook/producer.md#the-producer-doesnt-sign
           description: >-
             No follower gets them. `quarkparsec status` says whether the key is missing, or why the producer doubts
-            that its history is the only one. See docs/concepts/network.md.
+            that its history is the only one.
 
       # An average, because a source that sends rubbish counts as usable for a moment at each new attempt.
       - alert: FollowerHasNoSource
@@ -138,6 +148,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The follower has no usable source"
+          runbook: docs/runbook/producer.md#a-follower-has-stalled
           description: >-
             Its answers grow old, and it can't forward transactions. `quarkparsec status` says what is wrong with
             each source, or with a clock. Mend that, or add another source with --follow.
@@ -148,6 +159,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The follower is paused"
+          runbook: docs/runbook/producer.md#a-follower-has-stalled
           description: >-
             Its answers grow old, and its member signs nothing. `quarkparsec pause --resume` lets it go on.
 
@@ -160,6 +172,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The follower is {{ $value }} blocks behind"
+          runbook: docs/runbook/producer.md#a-follower-lags
           description: >-
             Its answers are old. If it has just joined and the lag shrinks, wait. Otherwise give it more cores or a
             faster disk, or follow a faster source.
@@ -170,6 +183,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} takes no part in the epochs"
+          runbook: docs/runbook/processes.md#a-shard-is-down
           description: >-
             Its accounts can't be used. `quarkparsec status` names its slave, and says whether that needs a restart,
             room, or `quarkparsec repair`.
@@ -180,6 +194,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.process }} doesn't answer"
+          runbook: docs/runbook/processes.md#a-process-is-down
           description: >-
             Check its host, read logs/{{ $labels.process }}.log in the data directory, and restart it. If it hangs,
             kill it, and its launcher starts it again.
@@ -190,6 +205,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.process }} makes no progress"
+          runbook: docs/runbook/disks.md#a-disk-hangs-or-refuses-writes
           description: >-
             `quarkparsec status` says why. Usually its disk hangs or refuses writes.
 
@@ -202,6 +218,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The loss of one more host can stop the chain"
+          runbook: docs/runbook/hosts.md#the-next-loss-can-stop-the-chain
           description: >-
             `quarkparsec status` names the replicas, masters or etcd members that are too few. Bring them back, or
             replace their host.
@@ -212,6 +229,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.process }} can't write its log"
+          runbook: docs/runbook/disks.md#a-log-isnt-written
           description: >-
             The process goes on, but lines may be lost. Check the disk of the log.
 
@@ -220,6 +238,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.process }} was restarted"
+          runbook: docs/runbook/processes.md#a-process-is-down
           description: >-
             If you didn't do that, read the output of its launcher. A process that was killed has usually run out of
             memory.
@@ -229,6 +248,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The master has lost {{ $labels.slave }}, at least for a moment"
+          runbook: docs/runbook/processes.md#a-process-is-down
           description: >-
             Unless it was restarted, it hung or lost its network. Check its host for swapping, overload and packet
             loss.
@@ -239,6 +259,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Only some gateways reach {{ $labels.process }}"
+          runbook: docs/runbook/hosts.md#a-link-is-broken
           description: >-
             Check the network and the firewalls between the hosts. Meanwhile, send wallets to a gateway whose
             /health is ok.
@@ -249,6 +270,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The replica of shard {{ $labels.shard }} on {{ $labels.slave }} doesn't work"
+          runbook: docs/runbook/processes.md#a-replica-or-a-standby-lags
           description: >-
             The next failure may stop the shard. `quarkparsec status` shows whether it is being copied. If its host
             is lost for good, add one with `quarkparsec run-host --join`, and then run `quarkparsec retire-host`.
@@ -264,6 +286,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The replica of shard {{ $labels.shard }} on {{ $labels.slave }} lags"
+          runbook: docs/runbook/processes.md#a-replica-or-a-standby-lags
           description: >-
             It can't take over. Check the disk, the load and the network of its host.
 
@@ -276,6 +299,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.process }} lags behind the leading master"
+          runbook: docs/runbook/processes.md#a-replica-or-a-standby-lags
           description: >-
             It would be slow to take over. Check its disk, and its connection to etcd.
 
@@ -284,6 +308,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.process }} has {{ $value | humanize1024 }}B left"
+          runbook: docs/runbook/disks.md#a-disk-fills-up
           description: >-
             Make room now. At 128 MB, the process refuses new transactions.
 
@@ -293,6 +318,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.process }} will be full within a day"
+          runbook: docs/runbook/disks.md#a-disk-fills-up
           description: >-
             Enlarge the disk, or move shards to another host with admin_moveShard.
 
@@ -301,6 +327,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The TLS certificate of {{ $labels.process }} has less than 14 days left"
+          runbook: docs/runbook/keys.md#a-tls-certificate-expires
           description: >-
             Renew it, and replace its files on that host. The gateway needs no restart.
 
@@ -309,6 +336,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The TLS certificate of {{ $labels.process }} has expired"
+          runbook: docs/runbook/keys.md#a-tls-certificate-expires
           description: >-
             Wallets refuse this gateway. Replace the files of its certificate and key. If you have, its log says
             what is wrong with them.
@@ -319,6 +347,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.process }} lacks the producer's key"
+          runbook: docs/runbook/producer.md#the-producer-doesnt-sign
           description: >-
             Whenever it leads, no block is signed. Run `quarkparsec add-key producer` on its host, or copy
             producer.key there. A backup doesn't have the key.
@@ -329,6 +358,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "This cluster has never had a backup"
+          runbook: docs/runbook/backups.md#there-is-no-recent-backup
           description: >-
             Start it with --backup-to, or let a job run `quarkparsec backup` every day.
 
@@ -337,6 +367,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last backup is {{ $value | humanizeDuration }} old"
+          runbook: docs/runbook/backups.md#there-is-no-recent-backup
           description: >-
             Run `quarkparsec backup`, and check the job or the continuous backup that should have made one.
 
@@ -346,6 +377,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The continuous backup is {{ $value | humanizeDuration }} behind"
+          runbook: docs/runbook/backups.md#the-continuous-backup-lags-or-fails
           description: >-
             The receipts since then would be lost with the cluster. `quarkparsec status` says what is wrong with the
             folder or the bucket.
@@ -356,6 +388,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The continuous backup fails, or needs a new full backup"
+          runbook: docs/runbook/backups.md#the-continuous-backup-lags-or-fails
           description: >-
             `quarkparsec status` says why. The cluster keeps trying.
 
@@ -365,6 +398,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The pool of shard {{ $labels.shard }} is nearly full"
+          runbook: docs/runbook/transactions.md#a-txpool-is-nearly-full
           description: >-
             Transactions that pay little will be refused. If most are pending, spread the load with `quarkparsec
             reshard` and `quarkparsec rebalance`. If most are queued, txpool_content shows whose they are.
@@ -376,6 +410,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Epochs take {{ $value | humanizeDuration }}"
+          runbook: docs/runbook/transactions.md#epochs-are-slow
           description: >-
             See which phase is slow on the dashboard. For commit, check the disks of the master and of etcd. For the
             others, give the busiest shards more cores with `quarkparsec rebalance`.
@@ -385,6 +420,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Epochs are aborted again and again"
+          runbook: docs/runbook/processes.md#a-shard-is-down
           description: >-
             The leading master's log names the shard that drops out. Read the log of its slave.
 
@@ -394,6 +430,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.process }} is close to its limit of open files"
+          runbook: docs/runbook/processes.md#a-process-runs-out-of-files
           description: >-
             Raise the limit (`ulimit -n`, or LimitNOFILE for systemd), and restart it.
 
@@ -402,5 +439,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.process }} has answered with an internal error"
+          runbook: docs/runbook/processes.md#a-request-gets-an-internal-error
           description: >-
             This is a bug. Please report it with the traceback from the log, as docs/SECURITY.md says.

@@ -21,7 +21,7 @@ class MemberLog:
             return
         if now.trouble and now.trouble != self._trouble:
             log.warning(
-                "this cluster's member doesn't sign: %s; see docs/how-to/members.md", now.trouble
+                "this cluster's member doesn't sign: %s; see docs/runbook/members.md", now.trouble
             )
         self._trouble = now.trouble
         for member in now.members:

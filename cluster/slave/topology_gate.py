@@ -1,8 +1,8 @@
 """Holds the master's messages back until the topology that came before them is on the slave's disk.
 
 A slave must not act on a topology that a restart would forget, nor on a later message without that topology
-(docs/specification/replication.md). Saving takes two syncs. They run in a thread, because on a slow disk the slave
-would otherwise fall silent at every failover, and so cause the next one.
+(docs/internals/specification/replication.md). Saving takes two syncs. They run in a thread, because on a slow disk
+the slave would otherwise fall silent at every failover, and so cause the next one.
 
 A slave whose disk fails meanwhile can follow nothing further. It goes offline until the topology is saved.
 """

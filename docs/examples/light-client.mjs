@@ -1,5 +1,5 @@
 // A light client for QuarkParsec. It trusts one block hash, and checks all else that a node answers.
-// L1 to L4 are the steps of docs/specification/light-client.md.
+// L1 to L4 are the steps of docs/internals/specification/light-client.md.
 // Bytes are lower-case hexadecimal strings, as in viem.
 //   const client = new LightClient(httpRequest('http://127.0.0.1:8545'), { hash: hashOfBlock1 })
 //   const wei = await client.balance(address, await client.block())

@@ -4,7 +4,7 @@
        └──> REFUSED
 
 The contract stays plain while its slots are copied into its storage partitions, and becomes spread at the end of a
-single block. So no reader ever meets a contract that is half spread (docs/specification/spreading.md).
+single block. So no reader ever meets a contract that is half spread (docs/internals/specification/spreading.md).
 
 The record has two uses. In a shard block, it is the *step*: the progress before the block, and the block's quota. In
 the summary of the contract's shard, it is the progress after the block. No shard's database keeps it otherwise, so

@@ -1,7 +1,7 @@
 """Kernels: batches of work in a small typed subset of Python, which LLVM turns into machine code.
 
 A kernel lives beside its subject, such as `trie.forest`. This package is what all of them need. The same source runs
-as plain Python where LLVM is missing, and in a debugger (docs/kernels.md).
+as plain Python where LLVM is missing, and in a debugger (docs/internals/kernels.md).
 
 subset       what a kernel may use, and its records
 buffers      records for output, RLP and MessagePack

@@ -17,6 +17,8 @@ the same result. What may take long asks `trial.out_of_time` (trial).
 The lanes and the replay of blocks call nothing else, except that lane 3 debits transfers to other shards itself
 (`transfer.debit`).
 
+*Prediction.* `patterns` derives what a call will use from runs of a similar one, with the formulas of `prediction`.
+
 *Machines.* Contracts in other languages run beside those of the EVM. Their code begins with the prefix of their
 machine, which is chosen anew for every call. So a transaction can use contracts of several machines. The `evm` runner
 does everything else for them: fees, refunds, receipts, eth_call, estimates, and what is borrowed from other shards.

@@ -1,4 +1,4 @@
-"""The messages with which calls between shards run by sums (docs/specification/sums.md).
+"""The messages with which calls between shards run by sums (docs/internals/specification/sums.md).
 
     each shard ── Census, in LaneEnded ──> master ── LegPlan, in OpenLane ──> each shard
 

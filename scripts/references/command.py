@@ -12,7 +12,6 @@ from references.markdown import with_parts
 from references.python_names import python_names
 
 WRITERS: Final[Mapping[str, Mapping[str, Callable[[], str]]]] = {
-    "docs/how-to/alerts.md": {"alerts": monitoring.alerts},
     "docs/reference/cluster-json.md": {"fields": files.cluster_fields},
     "docs/reference/commands.md": {
         "overview": commands.overview,
@@ -25,6 +24,8 @@ WRITERS: Final[Mapping[str, Mapping[str, Callable[[], str]]]] = {
     "docs/reference/limits.md": {"limits": files.operator_limits},
     "docs/reference/metrics.md": {"metrics": monitoring.metrics},
     "docs/reference/python.md": {"names": python_names},
+    "docs/runbook/README.md": {"entries": monitoring.runbook_entries},
+    "docs/runbook/alerts.md": {"alerts": monitoring.alerts},
 }
 
 

@@ -10,6 +10,7 @@ from typing import Final
 from quarkparsec.errors import InvalidInput
 
 PART: Final = re.compile(r"(<!-- generated: ([\w-]+) -->\n).*?(<!-- /generated -->)", re.DOTALL)
+CODE_BLOCK: Final = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
 
 
 def with_parts(page: str, writers: Mapping[str, Callable[[], str]]) -> str:
@@ -26,6 +27,16 @@ def table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
         for row in (headings, *rows)
     )
     return f"{head}{'|---' * len(headings)}|\n{''.join(lines)}"
+
+
+def headings(page: str, level: int) -> list[str]:
+    """Return the headings of `page` that have this `level`. A comment in a block of code isn't one."""
+    return re.findall(rf"^#{{{level}}} (.+)", CODE_BLOCK.sub("", page), re.MULTILINE)
+
+
+def anchor(heading: str) -> str:
+    """Return the anchor that GitHub gives to `heading`."""
+    return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
 
 
 def one_line(text: str) -> str:

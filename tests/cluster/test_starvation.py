@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.commands.operating.diagnosis import Findings, diagnose
+from cluster.commands.operating.diagnosis import Findings, problem_topics, texts_of
 from cluster.gateway.cluster_node import ClusterNode
 from cluster.metrics.catalogue import Metric
 from cluster.slave import process
@@ -38,7 +38,7 @@ def test_health_status_and_metrics_tell_of_a_starving_transaction_until_it_runs(
                 await admit(admission, payment)
                 await until(lambda: page(node, "/health", "").status == 503)
                 assert page(node, "/health", "").text.startswith(f"shard 2: transaction {words}")
-                (problem,) = diagnose(Findings.read(await get_cluster(node)), 0)
+                (problem,) = texts_of(problem_topics(Findings.read(await get_cluster(node)), 0))
                 assert problem.startswith(f"Transactions are starved in shard 2: {words}")
                 answer = await router.slaves.request("slave-0", ReadMeasurements(), Measurements)
                 waits = {

@@ -1,4 +1,4 @@
-"""The chains that earlier releases have written (docs/testing.md), unpacked for a test.
+"""The chains that earlier releases have written (docs/internals/testing.md), unpacked for a test.
 
 The archives, each with its data format and its contents:
 

@@ -16,7 +16,9 @@ from quarkparsec.root.members.certificates import CHECKPOINT_BLOCKS
 from tests.simulation.clusters.consortium import Consortium, genesis_with, members_named
 from tests.simulation.clusters.node import address_of
 
-PAGE = (ROOT / "docs/concepts/members.md").read_text()
+PAGE = "".join(
+    (ROOT / "docs" / part / "members.md").read_text() for part in ("concepts", "reference")
+)
 RULES = genesis_with("abc", 2).rules.revised(1)
 
 

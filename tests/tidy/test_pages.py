@@ -1,4 +1,4 @@
-"""The manual is in one folder, its first page leads to all of it, and every link and path in it leads somewhere."""
+"""The documents have four parts with an index each, and every link and path in them leads somewhere."""
 
 import re
 from collections import Counter
@@ -6,28 +6,27 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
+from references.markdown import CODE_BLOCK, anchor
 
 from cluster import ROOT
 
 README = ROOT / "README.md"
-INDEX = ROOT / "docs" / "README.md"
+DOCS = ROOT / "docs"
+INDEX = DOCS / "README.md"
 README_LINES_MAX = 119
-PAGES = sorted((ROOT / "docs").rglob("*.md"))
+PAGES = sorted(DOCS.rglob("*.md"))
 TOP_PAGES = [README, ROOT / "CHANGELOG.md"]
-GROUPS = {
-    "Getting started": "getting-started",
-    "Concepts": "concepts",
-    "How-to": "how-to",
-    "Reference": "reference",
-    "Specification": "specification",
-    "The project": "docs",
-}
-"""The folder of each group in the index's table."""
+PARTS = ("", "runbook", "reference", "internals")
+"""The folders that have an index of their own. The first is the manual."""
+RUNBOOK_PAGES = [
+    page for page in sorted(DOCS.glob("runbook/*.md")) if page.stem not in ("README", "alerts")
+]
+MANUAL_WORDS_MAX = 27_000
+"""Two hours at 225 words a minute. What doesn't fit belongs to another part, and not into denser sentences."""
 
-CODE_BLOCK = re.compile(r"^```.*?^```$", re.MULTILINE | re.DOTALL)
 LINK = re.compile(r"\]\((?!https?:)([^)#\s]*)#?([^)\s]*)\)")
 QUOTED_PATH = re.compile(r"(?<!\[)`([\w./]+(?:\.py|\.md|/))`")
-NAMED_PAGE = re.compile(r"(?<![\w/])docs/[\w/-]+\.md")
+NAMED_PAGE = re.compile(r"(?<![\w/])(docs/[\w/-]+\.md)#?([\w-]*)")
 
 
 def prose(page: Path) -> str:
@@ -38,17 +37,30 @@ def anchors(page: Path) -> Iterator[str]:
     """The anchors that GitHub gives to the headings. A repeated one gets a number."""
     seen: Counter[str] = Counter()
     for heading in re.findall(r"^#+ (.+)", prose(page), re.MULTILINE):
-        anchor = re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
-        yield f"{anchor}-{seen[anchor]}" if seen[anchor] else anchor
-        seen[anchor] += 1
+        name = anchor(heading)
+        yield f"{name}-{seen[name]}" if seen[name] else name
+        seen[name] += 1
+
+
+def is_there(target: Path, fragment: str) -> bool:
+    return target.exists() and (not fragment or fragment in anchors(target))
+
+
+def pages_of(part: str) -> list[Path]:
+    """The pages of a part. GitHub looks for the page on contributing at the top, but it is of the internals."""
+
+    def part_of(page: Path) -> str:
+        folder = "internals" if page.stem == "contributing" else page.relative_to(DOCS).parts[0]
+        return folder if folder in PARTS else ""
+
+    return [page for page in PAGES if part_of(page) == part]
 
 
 def dead_ends(page: Path) -> Iterator[str]:
     """The links that lead nowhere, and the quoted paths that don't exist. Those begin at the root."""
-    for name, anchor in LINK.findall(prose(page)):
-        target = page.parent / name if name else page
-        if not target.exists() or (anchor and anchor not in anchors(target)):
-            yield f"{name}#{anchor}" if anchor else name
+    for name, fragment in LINK.findall(prose(page)):
+        if not is_there(page.parent / name if name else page, fragment):
+            yield f"{name}#{fragment}" if fragment else name
     yield from (name for name in QUOTED_PATH.findall(prose(page)) if not (ROOT / name).exists())
 
 
@@ -74,11 +86,13 @@ def test_dead_ends_are_found(tmp_path: Path) -> None:
     assert list(dead_ends(tmp_path / "a.md")) == lost
 
 
-def test_every_page_that_the_code_names_exists() -> None:
+def test_every_page_and_anchor_that_the_code_names_exists() -> None:
     paths = [path for pattern in ("*.py", "*.y*ml", "*.cfg") for path in project_files(pattern)]
     named = {name for path in paths for name in NAMED_PAGE.findall(path.read_text())}
     assert named
-    assert [name for name in named if not (ROOT / name).exists()] == []
+    assert [
+        (name, fragment) for name, fragment in named if not is_there(ROOT / name, fragment)
+    ] == []
 
 
 def test_all_markdown_is_in_the_manual_or_at_the_top() -> None:
@@ -93,11 +107,24 @@ def test_the_readme_leads_to_the_index() -> None:
     assert ("docs/README.md", "") in LINK.findall(prose(README))
 
 
-def test_the_index_lists_every_page_once_and_in_its_group() -> None:
-    table = INDEX.read_text()
-    listed = [
-        (INDEX.parent / name, GROUPS[group])
-        for group, links in re.findall(r"^\| \*\*(.+?)\*\*.*?\|(.+)", table, re.MULTILINE)
-        for name in re.findall(r"\]\((\w.+?)\)", links)
-    ]
-    assert sorted(listed) == [(page, page.parent.name) for page in PAGES if page != INDEX]
+@pytest.mark.parametrize("part", PARTS)
+def test_the_index_of_a_part_lists_every_page_of_it(part: str) -> None:
+    index = DOCS / part / "README.md"
+    listed = {(index.parent / name).resolve() for name, _ in LINK.findall(prose(index))}
+    assert [page for page in pages_of(part) if page not in {index, *listed}] == []
+    assert not part or (f"{part}/README.md", "") in LINK.findall(prose(INDEX))
+
+
+def test_the_manual_can_be_read_in_two_hours() -> None:
+    pages = {README, *pages_of("")} - {DOCS / "SECURITY.md"}
+    assert sum(len(page.read_text().split()) for page in pages) <= MANUAL_WORDS_MAX
+
+
+@pytest.mark.parametrize("page", RUNBOOK_PAGES, ids=lambda page: page.stem)
+def test_every_entry_of_the_runbook_has_a_symptom_a_cause_and_a_remedy(page: Path) -> None:
+    _, *entries = re.split(r"^## ", prose(page), flags=re.MULTILINE)
+    assert entries
+    for entry in entries:
+        labels = re.findall(r"^\*\*(Symptom|Cause|What to do):\*\*", entry, re.MULTILINE)
+        assert labels == ["Symptom", "Cause", "What to do"], entry.partition("\n")[0]
+    assert f"]({page.name}#" in prose(DOCS / "runbook" / "README.md")

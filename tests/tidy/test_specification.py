@@ -10,7 +10,7 @@ from cluster import ROOT
 from tests.simulation.clusters.forgeries import FORGERIES
 from tests.tidy.vectors import vectors
 
-FOLDER = ROOT / "docs/specification"
+FOLDER = ROOT / "docs/internals/specification"
 TABLES = {
     "tests/simulation/test_clusters.py": "RUBBISH",
     "tests/simulation/test_member_forgeries.py": "FORGERIES",

@@ -1,4 +1,4 @@
-"""Which tests run when. docs/testing.md describes the three tiers.
+"""Which tests run when. docs/internals/testing.md describes the three tiers.
 
 markers      the quick tier, and whether a file only computes
 gate         what the gate runs after the quick tier

@@ -4,11 +4,13 @@ Each check yields texts that say what is wrong and what to do. A problem makes `
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from typing import Any, Final
+from itertools import chain
+from typing import Any, Final, NamedTuple
 
 from msgspec import field
 
 from cluster.commands.operating.backup_status import backup_warnings, restores_the_head
+from cluster.commands.operating.runbook import RunbookEntry
 from cluster.disk.faults import DISK_RESERVE_BYTES
 from cluster.hosts.status_snapshot import topology_of
 from quarkparsec.jsonrpc.answers.answer import Answer
@@ -59,6 +61,13 @@ class Findings(ClusterState):
     load: Load | None = None
 
 
+class Topic(NamedTuple):
+    """The problems or the warnings that one entry of the runbook covers."""
+
+    entry: RunbookEntry
+    texts: list[str]
+
+
 def choose_best_view(views: Mapping[str, ClusterState]) -> tuple[str, list[CutOff]]:
     """Return the URL of the best-informed gateway in `views`, and the gateways that reach less than it does."""
 
@@ -77,50 +86,64 @@ def choose_best_view(views: Mapping[str, ClusterState]) -> tuple[str, list[CutOf
     return url, cut_off
 
 
-def diagnose(view: Findings, now_s: float) -> list[str]:
-    """Return a description of each problem in `view`, the worst first; empty if everything works."""
+def texts_of(topics: Iterable[Topic]) -> list[str]:
+    """Return the texts of all `topics`, in their order."""
+    return [text for topic in topics for text in topic.texts]
+
+
+def problem_topics(view: Findings, now_s: float) -> list[Topic]:
+    """Return the problems in `view` with their entries in the runbook, the worst first; empty if all works."""
     if isolation := _find_isolation_problem(view):
-        return [*_full_disks(view), isolation]
-    return [
-        *_outages(view),
-        *_stalled_processes(view),
-        *_full_disks(view),
-        *_expired_certificates(view, now_s),
-        *_signing_problems(view),
-        *_follower_problems(view),
-        *_member_problems(view),
-        *_clock_problems(view),
-        *_cut_off_gateways(view),
-        *_bad_links(view),
-        *_unreachable_processes(view, now_s),
-        *_starvation(view),
-        *_missing_replicas(view),
-        *_unhealthy_replicas(view, now_s),
-        *_lagging_standbys(view),
-        *_shards_at_risk(view, now_s),
-        *_colocated_replicas(view),
-    ]
-
-
-def warnings(view: Findings, now_s: float) -> list[str]:
-    """Return a description of everything in `view` that still works, but needs an operator soon."""
-    found = [
-        f"The TLS certificate of {join_with_and(names)} expires in {format_duration(until_s - int(now_s))}. {_RENEW}"
-        for until_s, names in _certificate_expiries(view).items()
-        if 0 < until_s - now_s < CERTIFICATE_NOTICE_S
-    ]
-    found += _expiring_issuers(view, now_s)
-    if low := {name: free for name, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
-        found.append(f"{_describe_free_space(low)}. {_FREE_SPACE}")
-    found += _filling_disks(view, now_s)
-    backup = None if restores_the_head(view.backup) else view.last_backup
-    if backup and now_s - backup > BACKUP_AGE_S:
-        found.append(
-            f"The last backup is {format_age(backup, now_s)} old. Run quarkparsec backup."
+        return _topics(
+            (RunbookEntry.DISK_FULL, _full_disks(view)), (RunbookEntry.MAJORITY_LOST, [isolation])
         )
-    found += backup_warnings(view.backup)
-    found += _missing_backup_settings(view)
-    return [*_unsigned_blocks(view, is_awaited=False), *found, *_unwritten_logs(view)]
+    return _topics(
+        (RunbookEntry.CHAIN_STOPPED, _stopped_chain(view)),
+        (RunbookEntry.SHARD_DOWN, _stopped_shards(view)),
+        (RunbookEntry.DISK_FAILS, _stalled_processes(view)),
+        (RunbookEntry.DISK_FULL, _full_disks(view)),
+        (RunbookEntry.CERTIFICATE_EXPIRES, _expired_certificates(view, now_s)),
+        (RunbookEntry.PRODUCER_NOT_SIGNING, _signing_problems(view)),
+        (RunbookEntry.FOLLOWER_STALLED, _stalled_follower(view)),
+        (RunbookEntry.FOLLOWER_LAGS, _lagging_follower(view)),
+        (RunbookEntry.MEMBER_LIED, _lying_members(view)),
+        (RunbookEntry.MEMBERS_SPLIT, _members_of_another_history(view)),
+        (RunbookEntry.MEMBER_MISSING, _missing_members(view)),
+        (RunbookEntry.CLOCK_IN_DOUBT, _clock_problems(view)),
+        (RunbookEntry.LINK_BROKEN, chain(_cut_off_gateways(view), _bad_links(view))),
+        (RunbookEntry.PROCESS_DOWN, _unreachable_processes(view, now_s)),
+        (RunbookEntry.STARVATION, _starvation(view)),
+        (RunbookEntry.NO_SPARE_REPLICA, _missing_replicas(view)),
+        (
+            RunbookEntry.REPLICA_LAGS,
+            chain(_unhealthy_replicas(view, now_s), _lagging_standbys(view)),
+        ),
+        (
+            RunbookEntry.NO_SPARE_REPLICA,
+            chain(_shards_at_risk(view, now_s), _colocated_replicas(view)),
+        ),
+    )
+
+
+def warning_topics(view: Findings, now_s: float) -> list[Topic]:
+    """Return everything in `view` that still works but needs an operator soon, with its entry in the runbook."""
+    return _topics(
+        (RunbookEntry.PRODUCER_NOT_SIGNING, _unsigned_blocks(view, is_awaited=False)),
+        (
+            RunbookEntry.CERTIFICATE_EXPIRES,
+            chain(_expiring_certificates(view, now_s), _expiring_issuers(view, now_s)),
+        ),
+        (RunbookEntry.DISK_FULL, chain(_scarce_disks(view), _filling_disks(view, now_s))),
+        (RunbookEntry.BACKUP_OLD, _old_backup(view, now_s)),
+        (RunbookEntry.BACKUP_FAILS, backup_warnings(view.backup)),
+        (RunbookEntry.BACKUP_NOT_SET, _missing_backup_settings(view)),
+        (RunbookEntry.LOG_FAILS, _unwritten_logs(view)),
+    )
+
+
+def _topics(*checks: tuple[RunbookEntry, Iterable[str]]) -> list[Topic]:
+    """Run the `checks`, and return a topic for each that has found something."""
+    return [Topic(entry, texts) for entry, check in checks if (texts := list(check))]
 
 
 def format_age(moment: int | None, now_s: float) -> str:
@@ -151,6 +174,19 @@ def _certificate_expiries(view: Findings) -> dict[int, list[str]]:
     return found
 
 
+def _expiring_certificates(view: Findings, now_s: float) -> Iterator[str]:
+    for until_s, names in _certificate_expiries(view).items():
+        if 0 < until_s - now_s < CERTIFICATE_NOTICE_S:
+            left = format_duration(until_s - int(now_s))
+            yield f"The TLS certificate of {join_with_and(names)} expires in {left}. {_RENEW}"
+
+
+def _old_backup(view: Findings, now_s: float) -> Iterator[str]:
+    made_s = None if restores_the_head(view.backup) else view.last_backup
+    if made_s and now_s - made_s > BACKUP_AGE_S:
+        yield f"The last backup is {format_age(made_s, now_s)} old. Run quarkparsec backup."
+
+
 def _low_disks(view: Findings) -> dict[str, int]:
     """Return the free bytes of each process that reports low disk space, by its name."""
     return {
@@ -158,6 +194,12 @@ def _low_disks(view: Findings) -> dict[str, int]:
         for process in view.processes
         if process.low_disk_bytes is not None
     }
+
+
+def _scarce_disks(view: Findings) -> Iterator[str]:
+    """Warn about the disks that have little space, but don't count as full yet."""
+    if low := {name: free for name, free in _low_disks(view).items() if free >= DISK_FULL_BYTES}:
+        yield f"{_describe_free_space(low)}. {_FREE_SPACE}"
 
 
 def _filling_disks(view: Findings, now_s: float) -> Iterator[str]:
@@ -284,32 +326,43 @@ def _lagging_standbys(view: Findings) -> Iterator[str]:
             yield f"{process.name} is syncing the root chain, and is {process.lag:,} blocks behind."
 
 
-def _follower_problems(view: Findings) -> Iterator[str]:
-    """Report if this cluster is a follower that has stalled or is still syncing."""
+def _stalled_follower(view: Findings) -> Iterator[str]:
     network = view.network
-    if network.role != "follower":
-        return
-    if network.trouble:
+    if network.role == "follower" and network.trouble:
         has_no_source = network.sources and all(source.trouble for source in network.sources)
         advice = ". Check its sources, or add another with --follow" if has_no_source else ""
         yield f"This follower has stalled: {network.trouble}{advice}"
-    elif network.syncing:
+
+
+def _lagging_follower(view: Findings) -> Iterator[str]:
+    network = view.network
+    if network.role == "follower" and network.syncing and not network.trouble:
         yield f"This follower is catching up, and is {network.lag:,} blocks behind. There is nothing to do."
 
 
-def _member_problems(view: Findings) -> Iterator[str]:
-    """Report members that sign conflicting blocks or don't sign, and the effect on finality."""
-    if not (certification := view.network.certification):
-        return
-    members = certification.members
-    for member in members:
+def _lying_members(view: Findings) -> Iterator[str]:
+    certification = view.network.certification
+    for member in certification.members if certification else ():
         if member.evidence:
             yield (
                 f"The member {member.label} has signed two histories. The proof is in "
                 f"evidence/member-{member.address}.json. Notify the other members, and replace its key."
             )
-        elif member.other_history:
+
+
+def _members_of_another_history(view: Findings) -> Iterator[str]:
+    """Report the members that have signed a block that this cluster lacks, unless they are known to lie."""
+    certification = view.network.certification
+    for member in certification.members if certification else ():
+        if member.other_history and not member.evidence:
             yield f"The member {member.label} has signed another history than this cluster's."
+
+
+def _missing_members(view: Findings) -> Iterator[str]:
+    """Report the members that don't sign, and the effect on finality."""
+    if not (certification := view.network.certification):
+        return
+    members = certification.members
     if missing := [member.label for member in members if member.missing]:
         who = (
             f"The member {missing[0]} doesn't"
@@ -335,13 +388,16 @@ def _clock_problems(view: Findings) -> Iterator[str]:
         yield f"Check the time: {reason}."
 
 
-def _outages(view: Findings) -> Iterator[str]:
-    """Report a stopped chain, and shards that produce no blocks.
+def _stopped_chain(view: Findings) -> Iterator[str]:
+    if view.trouble:
+        yield f"The chain has stopped: {view.trouble}"
+
+
+def _stopped_shards(view: Findings) -> Iterator[str]:
+    """Report the shards that produce no blocks.
 
     A shard whose only replica is on an unreachable slave is left to `_unreachable_processes`.
     """
-    if view.trouble:
-        yield f"The chain has stopped: {view.trouble}"
     unreachable = [process.name for process in view.processes if process.away_since]
     shards: dict[str, list[int]] = {}
     for shard in view.shards:

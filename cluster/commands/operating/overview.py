@@ -15,7 +15,13 @@ from cluster.commands.allow_lists import EVERYBODY, NOBODY, describe_accounts
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
 from cluster.commands.operating.backup_status import backup_rows, backup_warnings
-from cluster.commands.operating.diagnosis import Findings, format_age, format_duration, warnings
+from cluster.commands.operating.diagnosis import (
+    Findings,
+    Topic,
+    format_age,
+    format_duration,
+    warning_topics,
+)
 from cluster.commands.operating.spread import spreading_lines
 from cluster.commands.rule_options import FEE_RULES, format_fee_rule
 from quarkparsec.chain.rules import (
@@ -72,7 +78,7 @@ ROWS_MAX: Final = 3
 _SHARDS_WIDTH: Final = 18
 
 
-def overview(view: Findings, problems: Sequence[str], now_s: float) -> RenderableType:
+def overview(view: Findings, problems: Sequence[Topic], now_s: float) -> RenderableType:
     """Render the shards, the processes, the busiest contracts, the `problems` and the warnings."""
     replicas = max(len(shard.replicas) for shard in view.shards)
     title = Text.assemble(
@@ -90,12 +96,16 @@ def overview(view: Findings, problems: Sequence[str], now_s: float) -> Renderabl
         Padding(_process_table(view, now_s), (0, 0, 1, 0)),
         *render_load(view.load),
         *verdict,
-        *(Text.assemble(("! ", "bold red"), problem) for problem in problems),
-        *(
-            Text.assemble(("Warning: ", "bold yellow"), warning)
-            for warning in warnings(view, now_s)
-        ),
+        *_topic_lines(problems, Text.assemble(("! ", "bold red"))),
+        *_topic_lines(warning_topics(view, now_s), Text.assemble(("Warning: ", "bold yellow"))),
     )
+
+
+def _topic_lines(topics: Sequence[Topic], mark: Text) -> Iterator[Text]:
+    """Yield each text of `topics` after the `mark`, and below a topic's texts, its entry in the runbook."""
+    for topic in topics:
+        yield from (mark + text for text in topic.texts)
+        yield Text(f"  See {topic.entry}", "dim")
 
 
 def _survival_lines(view: Findings) -> Iterator[Text]:

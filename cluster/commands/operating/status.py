@@ -20,8 +20,16 @@ from rich.text import Text
 from cluster.access.rpc_client import LoginRefused, RpcClient, Unauthorized
 from cluster.command_line.command import Command
 from cluster.command_line.options import DATA_DIR, Url, data_dir_option
-from cluster.commands.operating.diagnosis import Findings, choose_best_view, diagnose, warnings
+from cluster.commands.operating.diagnosis import (
+    Findings,
+    Topic,
+    choose_best_view,
+    problem_topics,
+    texts_of,
+    warning_topics,
+)
 from cluster.commands.operating.overview import overview
+from cluster.commands.operating.runbook import RunbookEntry
 from cluster.configuration.cluster_file import load_config
 from cluster.disk.faults import find_read_only_error, shortage
 from cluster.limits import MASTER_RESTART_MS
@@ -83,6 +91,7 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
     would help. If full blocks hold the chain back, it gives the command that raises the gas limit. If gateways
     do, it says how to add one.
 
+    Each problem names its entry in the runbook, docs/runbook/README.md.
     Exits with status 1 if something is wrong. Warnings, such as about an old backup, don't count.
     """
     urls, directory = ([url], None) if url else (_gateways(data_dir), data_dir)
@@ -97,7 +106,7 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
         click.echo(orjson.dumps(report, option=orjson.OPT_INDENT_2))
     else:
         findings, now_s = Findings.read(view), time.time()
-        problems = diagnose(findings, now_s)
+        problems = problem_topics(findings, now_s)
         Console(highlight=False).print(overview(findings, problems, now_s))
         if note := _data_dir_note(_texts_with_commands(findings, problems, now_s), directory):
             click.echo(note)
@@ -119,9 +128,14 @@ async def _read_once(urls: Sequence[str], data_dir: Path | None) -> dict[str, An
 
 
 def _with_diagnosis(view: dict[str, Any]) -> dict[str, Any]:
-    """Return the JSON `view` of the cluster with its problems and warnings, as `--json` prints it."""
+    """Return the JSON `view` of the cluster with its problems, its warnings and their entries in the runbook."""
     findings, now_s = Findings.read(view), time.time()
-    return view | {"problems": diagnose(findings, now_s), "warnings": warnings(findings, now_s)}
+    problems, warnings = problem_topics(findings, now_s), warning_topics(findings, now_s)
+    return view | {
+        "problems": texts_of(problems),
+        "warnings": texts_of(warnings),
+        "runbook": list(dict.fromkeys(topic.entry for topic in problems + warnings)),
+    }
 
 
 async def _watch(urls: Sequence[str], data_dir: Path | None, *, is_json: bool) -> None:
@@ -150,7 +164,7 @@ async def _json_report(
     try:
         return _with_diagnosis(await _read(session, urls, data_dir))
     except Unavailable as error:
-        return {"problems": [str(error)], "warnings": []}
+        return {"problems": [str(error)], "warnings": [], "runbook": [RunbookEntry.GATEWAY_DOWN]}
 
 
 async def _draw(
@@ -161,14 +175,15 @@ async def _draw(
         findings, now_s = Findings.read(await _read(session, urls, data_dir)), time.time()
     except Unavailable as error:
         return Text(str(error), "red")
-    problems = diagnose(findings, now_s)
+    problems = problem_topics(findings, now_s)
     note = _data_dir_note(_texts_with_commands(findings, problems, now_s), data_dir)
     return Group(overview(findings, problems, now_s), Text(note or ""))
 
 
-def _texts_with_commands(findings: Findings, problems: Sequence[str], now_s: float) -> list[str]:
+def _texts_with_commands(findings: Findings, problems: Sequence[Topic], now_s: float) -> list[str]:
     """List the texts that may name a command: the `problems`, and the warnings and the advice in `findings`."""
-    return [*problems, *warnings(findings, now_s), findings.load.advice if findings.load else ""]
+    topics = [*problems, *warning_topics(findings, now_s)]
+    return [*texts_of(topics), findings.load.advice if findings.load else ""]
 
 
 def _data_dir_note(texts: Sequence[str], data_dir: Path | None) -> str | None:

@@ -79,7 +79,7 @@ FIELDS: Final[Mapping[str, str]] = {
         contracts that tools expect at these addresses.""",
     "development": """`true` lets everybody who reaches the JSON-RPC port change accounts and the time, and go back to
         earlier blocks. `quarkparsec run --dev` writes such a file. May be left out.""",
-    "migrated": """Written by [a migration](../how-to/upgrading.md#migrating-data-of-010).
+    "migrated": """Written by [a migration](../internals/specification/old-blocks.md#a-migrated-chain).
         It records a digest of the fields that can't be edited later.
         A new chain on one machine ignores this field.""",
     "spread_contracts": "`true` lets transactions create spread contracts. May be left out.",

@@ -14,5 +14,6 @@
     block_import   validates and executes them on the databases of the full backup
     verification   the restores that together show that every promised block can be restored
 
-cluster/backups/ has the folders, the buckets and the encryption. docs/specification/repository.md has the format.
+cluster/backups/ has the folders, the buckets and the encryption.
+docs/internals/specification/repository.md has the format.
 """

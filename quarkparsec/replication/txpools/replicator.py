@@ -4,7 +4,7 @@
 
 A leader collects the other slaves' copies before it serves its txpool, and replicates that txpool to the replicas. It
 lets a slave forget a transaction once that has left the txpool, or is safe without that slave. A crash, a stop, a
-failover, a move and a split only change who leads. docs/specification/txpools.md has the argument.
+failover, a move and a split only change who leads. docs/internals/specification/txpools.md has the argument.
 
 The driver calls a method for each event, and then sends `requests`.
 """

@@ -57,7 +57,7 @@ def _unsigned_boundary(certifier: Certifier) -> str:
         return ""
     return (
         f". Block {boundary} still needs the former members' certificate. If too few can sign it, sign "
-        f'"{statement.text(authority.genesis.hash)}" by hand (docs/how-to/members.md)'
+        f'"{statement.text(authority.genesis.hash)}" by hand (docs/runbook/members.md)'
     )
 
 

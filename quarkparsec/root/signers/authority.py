@@ -10,7 +10,7 @@ the root blocks that change those keys. A client that hasn't executed a signer c
 A producer's time in office is a *tenure*, with a number like a term of Raft. The first is 0.0. A handover or a new
 key raises the second part, and an appointment the first. So a deposed producer can't catch up by handing over.
 
-docs/specification/signatures.md has the same rules for other clients, under "Who may sign".
+docs/internals/specification/signatures.md has the same rules for other clients, under "Who may sign".
 """
 
 from dataclasses import dataclass

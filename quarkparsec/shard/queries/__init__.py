@@ -8,6 +8,7 @@ query         the base classes
 table         the registry of all queries, and their encoding
 shard         the data from which a shard answers
 accounts      balances, nonces, code, storage and proofs
+multi_get     all small reads of a gateway at once
 blocks        blocks, transactions and receipts
 receipt_json  receipts and logs, rendered as JSON
 pool          the txpool

@@ -18,10 +18,11 @@ from benchmarks.report.derived import (
     GROWTH_PARTS,
     SUMMARY_PART,
     break_even_module,
-    derived_parts,
     disk_table,
     headlines,
     multiples,
+    noted_parts,
+    summary_parts,
 )
 from benchmarks.report.manual import (
     BREAK_EVEN,
@@ -29,6 +30,7 @@ from benchmarks.report.manual import (
     HARDWARE,
     PAGE,
     README,
+    SUMMARY,
     markdown,
     require_parts,
     with_parts,
@@ -50,8 +52,9 @@ def report(names: tuple[str, ...], commit: str | None) -> None:
     """Run benchmarks in turn, by default all, and write their figures into the manual.
 
     The machine should do nothing else, and the code must be committed, because every table names its commit. It
-    changes docs/performance.md, the README, the page on hardware, and the number of cores that new-genesis advises,
-    after each benchmark. One that fails or isn't run keeps its figures.
+    changes docs/reference/figures.md after each benchmark, and with it docs/performance.md, the README, the page on
+    hardware, and the number of cores that new-genesis advises.
+    One that fails or isn't run keeps its figures.
     """
     require_committed(ROOT)
     chosen = {name: SOURCES[name] for name in names or SOURCES}
@@ -61,7 +64,8 @@ def report(names: tuple[str, ...], commit: str | None) -> None:
 def write_report(root: Path, sources: Mapping[str, Source], commit: str | None = None) -> None:
     """Run the benchmarks, and write the manual under `root` after each. Raises Rejected in the end if any failed."""
     # A page without the right marks should fail now, not after minutes.
-    require_parts((root / PAGE).read_text(), PART_NAMES | {SUMMARY_PART, BREAK_EVEN_PART})
+    require_parts((root / PAGE).read_text(), PART_NAMES)
+    require_parts((root / SUMMARY).read_text(), {SUMMARY_PART, BREAK_EVEN_PART})
     for path in (README, HARDWARE):
         require_parts((root / path).read_text(), {""})
     failures, began = [], time.monotonic()
@@ -117,7 +121,8 @@ def write_manual(root: Path, command: str, source: Source, tables: Sequence[Figu
 def write_page(root: Path, page: str) -> None:
     """Write `page` under `root`, with everything that is derived from its figures."""
     texts = {
-        PAGE: with_parts(page, derived_parts(page)),
+        PAGE: with_parts(page, noted_parts(page)),
+        SUMMARY: with_parts((root / SUMMARY).read_text(), summary_parts(page)),
         README: with_parts((root / README).read_text(), {"": headlines(page)}),
         HARDWARE: with_parts((root / HARDWARE).read_text(), {"": disk_table(page)}),
         BREAK_EVEN: break_even_module(page),

@@ -1,4 +1,4 @@
-"""Which benchmark writes which parts of docs/performance.md, and with which options."""
+"""Which benchmark writes which parts of docs/reference/figures.md, and with which options."""
 
 from collections.abc import Collection, Mapping
 from typing import Final, NamedTuple

@@ -12,7 +12,7 @@ from typing import Final
 from benchmarks.aging import disk
 from benchmarks.aging.stretches import AT_A_MILLION
 from benchmarks.ordinary.loads import LOADS
-from benchmarks.report.manual import markdown, parts_of, rows_of
+from benchmarks.report.manual import PAGE, SUMMARY, markdown, parts_of, rows_of
 from benchmarks.report.stamp import code_of, machine_of, with_machine_note
 from benchmarks.results import Figures
 
@@ -24,6 +24,9 @@ GROWTH_PARTS: Final = (MAIN_PART, "dapps")
 GAIN_MIN: Final = 1.2
 """A smaller multiple of one shard isn't worth the further processes, and is hard to tell from chance."""
 
+_PAGE: Final = PAGE.relative_to(SUMMARY.parent)
+"""The target of links from SUMMARY to the measured parts."""
+
 _KEPT: Final = {
     disk.BLOCKS: "for good, or as `--keep-blocks` says",
     disk.STATE: "for good",
@@ -34,12 +37,16 @@ _KEPT: Final = {
 _Row = dict[str, str]
 
 
-def derived_parts(page: str) -> dict[str, str]:
-    """Return all parts of `page` as they follow from its measurements, with notes on other machines."""
+def noted_parts(page: str) -> dict[str, str]:
+    """Return all parts of `page`, with a note on each that is from another machine than MAIN_PART."""
     parts = parts_of(page)
     main_machine = machine_of(parts[MAIN_PART])
-    noted = {name: with_machine_note(part, main_machine) for name, part in parts.items()}
-    return noted | {SUMMARY_PART: summary_part(page), BREAK_EVEN_PART: break_even_part(page)}
+    return {name: with_machine_note(part, main_machine) for name, part in parts.items()}
+
+
+def summary_parts(page: str) -> dict[str, str]:
+    """Return the parts of SUMMARY, as they follow from the measurements on `page`."""
+    return {SUMMARY_PART: summary_part(page), BREAK_EVEN_PART: break_even_part(page)}
 
 
 def headlines(page: str) -> str:
@@ -69,7 +76,7 @@ def disk_table(page: str) -> str:
 
 
 def summary_part(page: str) -> str:
-    """Return the first screen of the page: how fast the node is, and on which machine."""
+    """Return the first screen of SUMMARY: how fast the node is, and on which machine."""
     parts = parts_of(page)
     machine = machine_of(parts[MAIN_PART])
 
@@ -86,13 +93,14 @@ def summary_part(page: str) -> str:
         f"**The machine:** {machine}. A table from another machine says so.\n\n"
         f"{_aged_table(page, elsewhere('aging'))}\n{_anvil_table(page)}\n"
         f"{_growth_table(page, has_rates=True)}\n"
-        f"- **[The check of slowed time](#slowed-time):** one shard's rate differs by {error} from the true one.\n"
+        f"- **[The check of slowed time]({_PAGE}#the-check-of-slowed-time):** "
+        f"one shard's rate differs by {error} from the true one.\n"
         f"- **Age costs speed.** After {_end_of(aged)} transfers at full speed, one shard "
-        f"[has {aged['of the first rate']} of its first rate](#age-and-a-large-state){elsewhere('aging')}. "
+        f"[has {aged['of the first rate']} of its first rate]({_PAGE}#age-and-a-large-state){elsewhere('aging')}. "
         f"Among a million holders, it has {large / small:.2f} of its usual one{elsewhere('large-state')}.\n"
-        f"- **[Latency](#latency):** on an idle devnet, a receipt takes {_idle_latency_ms(page)} ms"
+        f"- **[Latency]({_PAGE}#latency):** on an idle devnet, a receipt takes {_idle_latency_ms(page)} ms"
         f"{elsewhere('latency')}.\n"
-        f"- **[Failover](#replicas-and-failover):** with three replicas, receipts resume "
+        f"- **[Failover]({_PAGE}#replicas-and-failover):** with three replicas, receipts resume "
         f"{min(failovers_ms) / 1_000:.1f} to {max(failovers_ms) / 1_000:.1f} s after a process or a host is lost"
         f"{elsewhere('replication')}.\n\n"
     )
@@ -208,7 +216,7 @@ def break_even_cores(page: str) -> int | None:
 
 
 def break_even_part(page: str) -> str:
-    """Return the part of the page that says from how many cores shards pay."""
+    """Return the part of SUMMARY that says from how many cores shards pay."""
     cores = break_even_cores(page)
     verdict = f"pay from {cores} cores on" if cores else "don't pay on any of these machines"
     return f"**Shards {verdict}.**\n"

@@ -13,7 +13,9 @@ from benchmarks.results import Figures
 from quarkparsec.errors import InvalidInput
 
 README: Final = Path("README.md")
-PAGE: Final = Path("docs/performance.md")
+PAGE: Final = Path("docs/reference/figures.md")
+"""The page with all measured parts. Those of the other files are derived from it."""
+SUMMARY: Final = Path("docs/performance.md")
 HARDWARE: Final = Path("docs/getting-started/hardware.md")
 CHART: Final = Path("docs/pictures/growth.svg")
 BREAK_EVEN: Final = Path("cluster/local/sizing/break_even.py")

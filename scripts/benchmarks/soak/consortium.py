@@ -21,7 +21,7 @@ from benchmarks.soak.disks import Disk, mounted_disk
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
 from benchmarks.soak.samples import CACHE_SIZE
 from cluster.access.rpc_client import Call
-from cluster.commands.operating.diagnosis import Findings, diagnose
+from cluster.commands.operating.diagnosis import Findings, problem_topics, texts_of
 from cluster.configuration.cluster_file import CONFIG_FILE, load_config
 from cluster.master.consensus.etcd_client import Access, Etcd, load_access, put, was_created
 from cluster.network.keys import add_key
@@ -200,7 +200,7 @@ async def _trouble(host: int, finalized: int) -> str:
         return str(error)
     if not finalized:  # `status` would miss the members
         return str(view["trouble"] or "")
-    if problems := diagnose(Findings.read(view), time.time()):
+    if problems := texts_of(problem_topics(Findings.read(view), time.time())):
         return " ".join(problems)
     return "" if int(block["number"], 16) >= finalized else f"block {finalized} isn't finalized"
 

@@ -1,4 +1,4 @@
-"""Certificates that every verifier must accept or refuse, by docs/specification/signatures.md."""
+"""Certificates that every verifier must accept or refuse, by docs/internals/specification/signatures.md."""
 
 from itertools import permutations
 

@@ -10,7 +10,13 @@ import pytest
 from benchmarks.aging.disk import BLOCKS, PROOF_NODES
 from benchmarks.report.command import write_manual, write_report
 from benchmarks.report.contents import SOURCES, command_of
-from benchmarks.report.derived import break_even_module, derived_parts, disk_table, headlines
+from benchmarks.report.derived import (
+    break_even_module,
+    disk_table,
+    headlines,
+    noted_parts,
+    summary_parts,
+)
 from benchmarks.report.manual import (
     BREAK_EVEN,
     CHART,
@@ -18,6 +24,7 @@ from benchmarks.report.manual import (
     PAGE,
     PART,
     README,
+    SUMMARY,
     markdown,
     parts_of,
     rows_of,
@@ -39,6 +46,7 @@ from quarkparsec.errors import InvalidInput, Rejected
 from tests.needs import HISTORY
 
 TEXT = (ROOT / PAGE).read_text()
+SUMMARY_TEXT = (ROOT / SUMMARY).read_text()
 RELEASE = "0.10.0"
 GROWTH = "load", "style", "slaves", "committed/s", "× one shard", "cores used", "slowdown"
 RUNS = {
@@ -101,7 +109,7 @@ def root(tmp_path: Path, monkeypatch) -> Path:
     """A repository with a copy of what the report writes. Its one commit is a release."""
     if shutil.which("git") is None:
         pytest.skip("needs git")
-    for path in (PAGE, README, HARDWARE, BREAK_EVEN, CHART):
+    for path in (PAGE, SUMMARY, README, HARDWARE, BREAK_EVEN, CHART):
         (tmp_path / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copyfile(ROOT / path, tmp_path / path)
     (tmp_path / "CHANGELOG.md").write_text(f"## {RELEASE} - 2000-01-01\n")
@@ -119,12 +127,13 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     assert PART.sub("", page) == PART.sub("", TEXT)
     assert PART.sub("", readme) == PART.sub("", (ROOT / README).read_text())
     changed = {name for name, text in parts_of(page).items() if text != parts_of(TEXT)[name]}
-    assert changed == {"summary", "growth", "anvil", "check", "requests", "latency"}
+    assert changed == {"growth", "anvil", "check", "requests", "latency"}
     assert find_stamp_error(parts_of(page)["latency"], "cluster --now", RELEASE) is None
     assert rows_of(page, "latency") == [{"load": "none", "receipt after p50 / p99, ms": "44 / 55"}]
     assert list(tables_of(parts_of(page)["requests"])) == ["CPU"]
     label = "| transfers of a stablecoin, from wallets |"
-    summary = parts_of(page)["summary"]
+    assert PART.sub("", (root / SUMMARY).read_text()) == PART.sub("", SUMMARY_TEXT)
+    summary = parts_of((root / SUMMARY).read_text())["summary"]
     assert f"{label} 999 | 888 |\n" in summary
     assert (
         f"{label} 1,000 (1.5 cores) | ~2,222 (**2.2 ×**, 5.5 cores) | 3,333 (**3.3 ×**" in summary
@@ -137,7 +146,7 @@ def test_the_figures_of_the_benchmarks_are_replaced_and_all_else_stays(root: Pat
     for derived in parts_of(readme)[""], summary:
         assert "a receipt takes 44 ms." in derived
         assert machine_of(parts_of(page)["growth"]).partition(" cores")[0] in derived
-    assert "differs by -7%" in parts_of(page)["summary"]
+    assert "differs by -7%" in summary
     assert parts_of(readme)[""].startswith(f"Release {RELEASE}, on ")
 
 
@@ -146,9 +155,9 @@ def test_the_page_names_its_machine_once_and_a_part_from_another_one_says_so(
 ) -> None:
     def measure(name: str) -> dict[str, str]:
         write_manual(root, name, SOURCES[name], RUNS[name])
-        return parts_of((root / PAGE).read_text())
+        return parts_of((root / PAGE).read_text() + (root / SUMMARY).read_text())
 
-    assert re.sub("<!--.*-->", "", TEXT).count(machine["cpu"]) == 1
+    assert re.sub("<!--.*-->", "", TEXT + SUMMARY_TEXT).count(machine["cpu"]) == 1
     old, machine["cpu"] = machine["cpu"], "Z80, 8 cores"
     parts = measure("cluster")
     assert parts["latency"].endswith("**Measured on another machine:** Z80, 8 cores.\n\n")
@@ -182,7 +191,7 @@ def test_shards_pay_from_the_size_from_which_on_the_median_load_gains_a_fifth(
     write_manual(root, "growth", SOURCES["cores"], [table])
     assert runpy.run_path(str(root / BREAK_EVEN))["BREAK_EVEN_CORES"] == cores
     words = f"Shards pay from {cores} cores on" if cores else "Shards don't pay"
-    assert words in parts_of((root / PAGE).read_text())["break-even"]
+    assert words in parts_of((root / SUMMARY).read_text())["break-even"]
 
 
 def test_the_readme_shows_the_rate_after_a_million_transfers(root: Path) -> None:
@@ -208,7 +217,7 @@ def test_the_readme_shows_the_rate_after_a_million_transfers(root: Path) -> None
     assert "from batches, after 1,000,000 of them | 777 |\n" in readme
     assert "from batches, after 10,000,000 of them | 450 |\n" in readme
     assert "from wallets, after 9,000 of them | 55 |\n" in readme
-    summary = parts_of((root / PAGE).read_text())["summary"]
+    summary = parts_of((root / SUMMARY).read_text())["summary"]
     assert "After 10,000,000 transfers at full speed, one shard [has 0.50 of" in summary
     assert f"| {BLOCKS} | 1,010 |" in hardware
     assert f"| {PROOF_NODES} | 710 |" in hardware
@@ -268,7 +277,7 @@ def test_the_chart_is_drawn_from_the_page_and_only_growth_takes_an_earlier_commi
     write_report(root, {name: SOURCES[name] for name in ("growth", "cluster")}, commit)
     assert "transfers of a stablecoin, from wallets" in (root / CHART).read_text()
     assert [command.endswith(f"--commit {commit}") for command in commands] == [True, False]
-    assert f"(pictures/{CHART.name})" in TEXT
+    assert f"(pictures/{CHART.name})" in SUMMARY_TEXT
 
 
 def test_a_benchmark_without_its_table_keeps_its_figures(root: Path) -> None:
@@ -344,9 +353,9 @@ def test_rows_and_columns_can_be_left_out() -> None:
     assert markdown(table, ("b", "x")) == "*t*\n\n| a | c |\n|---|--:|\n| y | 4 |\n"
 
 
-def test_the_page_has_no_times_sizes_or_tables_of_its_own() -> None:
+def test_the_pages_on_speed_have_no_times_sizes_or_tables_of_their_own() -> None:
     assert MEASUREMENT.findall("137 µs, 0.9 s and 60 MB") == ["7 µs", "9 s", "0 MB"]
-    prose = PART.sub("", TEXT)
+    prose = PART.sub("", TEXT + SUMMARY_TEXT + (ROOT / "docs/internals/benchmarks.md").read_text())
     assert MEASUREMENT.findall(prose) == []
     assert "\n|---" not in prose
 
@@ -357,7 +366,8 @@ def test_the_readme_and_the_page_on_hardware_show_the_figures_of_the_page() -> N
 
 
 def test_the_page_and_the_node_have_the_cores_that_follow_from_the_measurements() -> None:
-    assert parts_of(TEXT) == derived_parts(TEXT)
+    assert parts_of(TEXT) == noted_parts(TEXT)
+    assert parts_of(SUMMARY_TEXT) == summary_parts(TEXT)
     assert (ROOT / BREAK_EVEN).read_text() == break_even_module(TEXT)
 
 

@@ -1,4 +1,4 @@
-"""Follows the guide in docs/how-to/three-hosts.md: runs its commands on the hosts that they name.
+"""Follows the guide to three hosts, and the pages beside it: runs their commands on the hosts that they name.
 
 Each host has a folder of its own, as if it were another machine. `scp` copies between them, and `quarkparsec` runs
 this checkout. Everything else is what an operator would run.
@@ -10,7 +10,7 @@ import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Final, NamedTuple
 
@@ -19,11 +19,16 @@ from tests.patience import PATIENCE_S
 from tests.system.hosts.network import Network, address
 from tests.system.processes.running_cluster import ROOT
 
-PAGE: Final = ROOT / "docs/how-to/three-hosts.md"
+PAGES: Final = (
+    ROOT / "docs/how-to/three-hosts.md",
+    ROOT / "docs/how-to/moving-to-hosts.md",
+    ROOT / "docs/reference/hosts.md",
+    ROOT / "docs/runbook/hosts.md",
+)
 MAIN_PART: Final = "Three hosts, step by step"
 FOLDER: Final = "quarkparsec"
 OWN_ETCD: Final = "Running etcd yourself"
-LOST_HOST: Final = "A host that is lost for good"
+LOST_HOST: Final = "A host is lost for good"
 HOSTS: Final = range(1, 4)
 
 _COMMANDS: Final = re.compile(r"^```sh\n# on (.+?)\n(.+?)^```$", re.MULTILINE | re.DOTALL)
@@ -42,11 +47,11 @@ class Step(NamedTuple):
     keeps_running: bool
 
 
-def steps(title: str, page: Path = PAGE) -> Iterator[Step]:
+def steps(title: str, pages: Sequence[Path] = PAGES) -> Iterator[Step]:
     """The steps of one part of the guide, without the installation of packages."""
-    text = page.read_text()
-    assert f" {title}\n" in text, f"{page} has no part {title}"
-    part = re.split(r"^##+ ", text.split(f" {title}\n", 1)[1], maxsplit=1, flags=re.MULTILINE)[0]
+    heading = f"# {title}\n"
+    (text,) = (text for text in map(Path.read_text, pages) if heading in text)
+    part = re.split(r"^##+ ", text.split(heading, 1)[1], maxsplit=1, flags=re.MULTILINE)[0]
     for where, commands in _COMMANDS.findall(part):
         named = tuple(int(number) for number in re.findall(r"10\.0\.0\.(\d+)", where))
         if "apt-get" not in commands:
@@ -91,10 +96,10 @@ class Guide:
         return (self.home(host) / "said.log").read_text()
 
     def follow(
-        self, title: str, first: int = 0, stop: int | None = None, page: Path = PAGE
+        self, title: str, first: int = 0, stop: int | None = None, pages: Sequence[Path] = PAGES
     ) -> None:
         """Do the steps of one part of the guide, or those from `first` on and before `stop`."""
-        for step in list(steps(title, page))[first:stop]:
+        for step in list(steps(title, pages))[first:stop]:
             for host in step.hosts:
                 self._do(host, step)
 

@@ -143,7 +143,7 @@ def test_new_hosts_go_on_from_what_the_last_old_one_has(tmp_path: Path) -> None:
         guide.enter(1, "mv data/slave-0/shard-0001 . && ! quarkparsec backup --salvage x")
         assert "lacks shard 1 (slave-0 on 10.0.0.1, slave-1 on" in guide.said(1)
         guide.enter(1, "mv shard-0001 data/slave-0")
-        guide.follow("If a majority of the hosts is lost", page=ROOT / "docs/how-to/recovery.md")
+        guide.follow("A majority of the hosts is lost")
         assert "May be missing" in guide.said(1)
         for host in HOSTS:
             guide.enter(host, "rm -rf data cluster.tgz genesis.json")

@@ -16,7 +16,7 @@ from tests.system.processes.json_rpc import JsonRpc
 from tests.system.processes.payers import ETHER, ask, pay
 from tests.system.processes.wallet import rich, somebody
 
-PAGE, PART = ROOT / "docs/how-to/secrets.md", "On several hosts"
+PAGES, PART = [ROOT / "docs/how-to/secrets.md"], "On several hosts"
 
 
 def keep_paying(host, paid, stop):
@@ -59,12 +59,12 @@ def test_three_hosts_replace_their_secrets_without_a_restart_or_a_lost_payment(t
             )
 
         try:
-            guide.follow(PART, 0, 1, PAGE)
+            guide.follow(PART, 0, 1, PAGES)
             guide.enter(1, "quarkparsec replace-secrets add new-secrets")
             with pytest.raises(AssertionError, match="isn't ready: run add there first"):
                 guide.enter(1, "quarkparsec replace-secrets promote new-secrets")
             for step in (1, 2, 3):
-                guide.follow(PART, step, step + 1, PAGE)
+                guide.follow(PART, step, step + 1, PAGES)
                 until_all_have_paid()
             wait_for(  # of a connection's two ends, only the first to notice says so
                 lambda: (
@@ -93,7 +93,7 @@ def test_a_host_that_was_off_takes_all_steps_afterwards(tmp_path):
     with RunningHosts(tmp_path) as hosts:
         guide = hosts.guide
         hosts.network.switch_off(3)
-        guide.follow(PART, 0, 1, PAGE)
+        guide.follow(PART, 0, 1, PAGES)
         for some in ((1, 2), (3,)):
             for step, host in product(("add", "promote", "remove"), some):
                 guide.enter(host, f"quarkparsec replace-secrets {step} new-secrets")

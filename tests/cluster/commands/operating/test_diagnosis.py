@@ -5,8 +5,14 @@ from typing import Any, Final
 import pytest
 from rich.console import Console
 
-from cluster.commands.operating import diagnosis
-from cluster.commands.operating.diagnosis import Findings, choose_best_view, format_age
+from cluster.commands.operating.diagnosis import (
+    Findings,
+    choose_best_view,
+    format_age,
+    problem_topics,
+    texts_of,
+    warning_topics,
+)
 from cluster.commands.operating.overview import overview
 from tests.jsonrpc.answers.samples import sample
 
@@ -15,11 +21,11 @@ SLAVES: Final = ("slave-0", "slave-1", "slave-2")
 
 
 def diagnose(view: dict[str, Any], now_s: float) -> list[str]:
-    return diagnosis.diagnose(sample(Findings, view), now_s)
+    return texts_of(problem_topics(sample(Findings, view), now_s))
 
 
 def warnings(view: dict[str, Any], now_s: float) -> list[str]:
-    return diagnosis.warnings(sample(Findings, view), now_s)
+    return texts_of(warning_topics(sample(Findings, view), now_s))
 
 
 def process(kind: str, name: str, away_s: int = 0) -> dict[str, Any]:
@@ -75,8 +81,25 @@ def drawn(view: dict[str, Any]) -> str:
     """What a terminal of 80 columns shows."""
     console = Console(width=80, highlight=False)
     with console.capture() as capture:
-        console.print(overview(sample(Findings, view), diagnose(view, NOW_S), NOW_S))
+        findings = sample(Findings, view)
+        console.print(overview(findings, problem_topics(findings, NOW_S), NOW_S))
     return capture.get()
+
+
+def test_each_kind_of_problem_and_warning_is_followed_by_its_entry_in_the_runbook() -> None:
+    view = cluster() | {"lastBackup": hex(NOW_S - 3 * 86_400)}
+    lose(view, "slave-2")
+    lines = [
+        line for line in drawn(view).splitlines() if line.startswith(("!", "Warning", "  See"))
+    ]
+    assert [line if "See" in line else line[:24] for line in lines] == [
+        "! slave-2 has been unrea",
+        "  See docs/runbook/processes.md#a-process-is-down",
+        "! Shards 0 and 1 can't l",
+        "  See docs/runbook/hosts.md#the-next-loss-can-stop-the-chain",
+        "Warning: The last backup",
+        "  See docs/runbook/backups.md#there-is-no-recent-backup",
+    ]
 
 
 @pytest.mark.parametrize("replicas", [1, 3])
@@ -163,13 +186,11 @@ def test_a_standby_that_copies_the_chain_is_told() -> None:
 
 
 def test_an_unfinished_upgrade_is_shown_and_is_no_problem() -> None:
-    view, console = cluster(), Console(width=80)
+    view = cluster()
     for each in view["processes"]:
         each["release"] = "0.3.0" if each["name"] == "slave-1" else "0.2.0"
-    with console.capture() as shown:
-        console.print(overview(sample(Findings, view), diagnose(view, NOW_S), NOW_S))
-    assert "release 0.3.0  slave-1 " in shown.get()
-    assert "Everything works" in shown.get()
+    assert "release 0.3.0  slave-1 " in drawn(view)
+    assert "Everything works" in drawn(view)
 
 
 def test_a_leader_that_has_joined_is_not_opening_any_more() -> None:

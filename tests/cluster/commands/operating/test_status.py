@@ -14,6 +14,8 @@ from rich.console import Console
 from cluster.access.rpc_client import LoginRefused, RpcClient, Unauthorized
 from cluster.commands import entry
 from cluster.commands.operating import status
+from cluster.commands.operating.diagnosis import Topic
+from cluster.commands.operating.runbook import RunbookEntry
 from cluster.configuration.cluster_file import save_config
 from cluster.configuration.genesis_file import DEVNET
 from cluster.disk.data_lock import DataLock
@@ -60,7 +62,7 @@ def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
         return {"qp_getCluster": view, "qp_getLoad": load}.get(method)
 
     monkeypatch.setattr(RpcClient, "call", answer)
-    monkeypatch.setattr(status, "diagnose", lambda *_: [])
+    monkeypatch.setattr(status, "problem_topics", lambda *_: [])
     shown, as_json = (
         CliRunner().invoke(status.main, ["--url", "http://127.0.0.1:1", *flags])
         for flags in ((), ("--json",))
@@ -80,7 +82,7 @@ def test_blocks_that_are_full_of_payments_get_a_command_that_can_be_copied(fill,
 
     monkeypatch.setattr(RpcClient, "call", answer)
     monkeypatch.setattr(status, "_gateways", lambda _: ["http://127.0.0.1:1"])
-    monkeypatch.setattr(status, "diagnose", lambda *_: [])
+    monkeypatch.setattr(status, "problem_topics", lambda *_: [])
     shown = (
         CliRunner().invoke(status.main, ["--data-dir", "my chain"], env={"COLUMNS": "80"}).output
     )
@@ -107,7 +109,9 @@ def test_advice_to_run_a_command_names_an_unusual_data_directory(
 
     monkeypatch.setattr(RpcClient, "call", answer)
     monkeypatch.setattr(status, "_gateways", lambda _: ["http://127.0.0.1:1"])
-    monkeypatch.setattr(status, "diagnose", lambda *_: [problem])
+    monkeypatch.setattr(
+        status, "problem_topics", lambda *_: [Topic(RunbookEntry.DISK_FULL, [problem])]
+    )
     result = CliRunner().invoke(status.main, ["--data-dir", folder])
     assert (result.exit_code, problem in result.output) == (1, True)
     assert ("need --data-dir" in result.output) == is_named
@@ -124,7 +128,11 @@ def test_watching_names_the_data_directory_too(is_reached, monkeypatch):
         return view if method == "qp_getCluster" else None
 
     monkeypatch.setattr(RpcClient, "call", answer)
-    monkeypatch.setattr(status, "diagnose", lambda *_: ["Run `quarkparsec rewind`."])
+    monkeypatch.setattr(
+        status,
+        "problem_topics",
+        lambda *_: [Topic(RunbookEntry.DISK_FULL, ["Run `quarkparsec rewind`."])],
+    )
     console = Console(width=80)
     with console.capture() as shown:
         console.print(asyncio.run(status._draw(None, ["http://127.0.0.1:1"], Path("my [b]chain"))))
@@ -146,7 +154,9 @@ def test_watching_in_a_pipe_prints_one_report_after_the_other(flags, monkeypatch
 
     monkeypatch.setattr(status, "_read", read)
     monkeypatch.setattr(status, "REFRESH_S", 0)
-    monkeypatch.setattr(status, "diagnose", lambda *_: ["A disk is full."])
+    monkeypatch.setattr(
+        status, "problem_topics", lambda *_: [Topic(RunbookEntry.DISK_FULL, ["A disk is full."])]
+    )
     shown = (
         CliRunner().invoke(status.main, ["--url", "http://127.0.0.1:1", "--watch", *flags]).output
     )
@@ -154,6 +164,10 @@ def test_watching_in_a_pipe_prints_one_report_after_the_other(flags, monkeypatch
     if flags:
         problems = [json.loads(line)["problems"] for line in shown.splitlines()]
         assert problems == [["A disk is full."], ["it is gone"]]
+        entries = [json.loads(line)["runbook"] for line in shown.splitlines()]
+        assert entries == [[RunbookEntry.DISK_FULL], [RunbookEntry.GATEWAY_DOWN]]
+    else:
+        assert "A disk is full.\n  See docs/runbook/disks.md#a-disk-fills-up\n" in shown
 
 
 @pytest.fixture
@@ -174,7 +188,7 @@ def test_another_cluster_at_the_port_of_a_stopped_one_is_not_shown(stopped, monk
         return view if method == "qp_getCluster" else None
 
     monkeypatch.setattr(RpcClient, "call", answer)
-    monkeypatch.setattr(status, "diagnose", lambda *_: [])
+    monkeypatch.setattr(status, "problem_topics", lambda *_: [])
     run = partial(CliRunner().invoke, status.main, ["--data-dir", str(stopped)])
     refused = run()
     assert (refused.exit_code, "another one answers" in refused.output) == (2, True)
