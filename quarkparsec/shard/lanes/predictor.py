@@ -37,7 +37,7 @@ VARIANTS_MAX: Final = 4
 STUDIES_MAX: Final = 4
 """The most studies that a shard makes in one block."""
 
-SCOUTS_MAX: Final = 8
+UNPREDICTED_CALLS_MAX: Final = 8
 """How many similar calls run without a prediction, before the others rely on what those have found. In lane 1, the
 others then go to lane 2 without a run. In a leg of sums, they wait for the words or the pattern."""
 

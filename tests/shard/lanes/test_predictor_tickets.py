@@ -13,7 +13,7 @@ from quarkparsec.runners import dispatch
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN
 from quarkparsec.shard.lanes import predictor
 from quarkparsec.shard.lanes.caches import LaneCaches
-from quarkparsec.shard.lanes.predictor import SCOUTS_MAX
+from quarkparsec.shard.lanes.predictor import UNPREDICTED_CALLS_MAX
 from quarkparsec.state.spreading import part_of
 from quarkparsec.types import RECIPIENT_BYTES, Recipient, ShardId, Slot
 from tests.runners.assembler import assemble
@@ -167,7 +167,7 @@ def test_only_the_first_calls_of_a_new_function_find_out_what_it_needs(runs):
     ]
     settled = shards.run(*calls)
     assert all(settled.done(each).receipt.status for each in calls)
-    assert [runs[each.hash] for each in calls[SCOUTS_MAX:]] == [1] * 22
+    assert [runs[each.hash] for each in calls[UNPREDICTED_CALLS_MAX:]] == [1] * 22
 
 
 def test_a_call_that_another_shards_contract_pays_runs_once(runs):

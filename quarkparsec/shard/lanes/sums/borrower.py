@@ -41,7 +41,9 @@ class Borrower:
         """The amount last promised for each key. Invariant: `_owners` has the same keys."""
         self._owners: Final[dict[bytes, ShardId]] = {}
         self._spread: Final[set[Recipient]] = set()
+        """The contracts whose slots the leg seeks in their storage partitions."""
         self._code_bytes = 0
+        """The size of the codes that the leg's block will have to carry."""
 
     def promise(
         self, exchange: int, sums: Mapping[bytes, int], standing: Standing, owners: set[ShardId]
@@ -61,7 +63,7 @@ class Borrower:
             has_changed |= promised.pop(key) != 0
             withdrawn[self._owners.pop(key)].append(key)
             if key not in table.barred:
-                table.guessed.add(key)
+                table.guessed.add(key)  # its owner sends no more updates
         mask = self._lane_router.shard_count - 1
         for key in sorted([key for key, amount in sums.items() if promised.get(key) != amount]):
             has_changed, contract = True, Recipient(key[:RECIPIENT_BYTES])
@@ -97,6 +99,7 @@ class Borrower:
         turned out to have code.
         """
         table, revised = self._table, set[bytes]()
+        # The contracts that the table only knows from earlier rounds, and that their owners have yet to confirm.
         remembered = {*filter(table.contracts.get, table.guessed & table.contracts.keys())}
         for answer in answers:
             table.codes.update({keccak(code): code for code in answer.codes})

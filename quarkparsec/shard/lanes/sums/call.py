@@ -1,6 +1,9 @@
-"""A call in a leg of sums: its prediction, its runs so far, and its fate."""
+"""The record of one call that runs by sums: its prediction, its runs so far, and its state."""
 
-from msgspec import Struct
+from enum import IntEnum, auto
+from typing import Final
+
+from msgspec import Struct, field
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.patterns.pattern import Pattern
@@ -12,43 +15,87 @@ from quarkparsec.wire.load import UNKNOWN_GROUP
 from quarkparsec.wire.sums import Fate
 
 
-class Call(Struct, gc=False):
-    """A call in a leg of sums, with its prediction and its last run."""
+class State(IntEnum):
+    """Where a call stands in its leg. The docstring of `leg` has the transitions."""
 
+    SKIPPED = auto()
+    UNFUNDED = auto()
+    WAITING = auto()
+    EXECUTED = auto()
+    # A call in one of the following states has left the leg for good.
+    LATER = auto()
+    RETURNED = auto()
+    UNSETTLED = auto()
+    BARRED = auto()
+
+
+_FATES: Final = {
+    State.SKIPPED: Fate.LATER,
+    State.UNFUNDED: Fate.RETURNED,  # the ticket's run gives the sender the reason
+    State.WAITING: Fate.RETURNED,
+    State.EXECUTED: Fate.EXECUTED,
+    State.LATER: Fate.LATER,
+    State.RETURNED: Fate.RETURNED,
+    State.UNSETTLED: Fate.UNSETTLED,
+    State.BARRED: Fate.BARRED,
+}
+"""What a leg reports to the source about a call that ends in each state."""
+
+
+class Call(Struct, gc=False):
+    """A call that runs by sums. Its source and its leg each have such a record, or share one in the same shard."""
+
+    # --- set by the source
     transaction: Transaction
     gas: int
     """The gas that the call will probably use."""
     tip_class: int
+    """The tip, rounded on a logarithmic scale."""
     group: int
+    """The number of the call's group, or one of the negative constants in `wire.load`."""
     pattern: Pattern | None = None
+    """A leg replaces this with the pattern that its own shard knows."""
+    is_debtor: bool = False
     fate: Fate = Fate.LATER
-    promised: dict[bytes, int] | None = None
-    """The amounts that the call is predicted to add, by key, which are used while it is pending. None once it has
-    left the leg."""
+    """What the leg has reported in the end."""
+
+    # --- set by the leg
+    state: State = State.SKIPPED
+    promised: dict[bytes, int] = field(default_factory=dict)
+    """The amounts that the call is predicted to add, by key. They stand in for a run while it is WAITING."""
+    is_mispredicted: bool = False
+    """Whether the call's pattern is missing, has lacked something, or may have another contract's conflict keys."""
     run: WordRun | None = None
+    """The last run, unless that has turned out useless or the call has left."""
+
+    # --- about all runs in the leg
     runs: int = 0
     sure_runs: int = 0
     """The runs that have used no guessed word."""
     changes: int = 0
-    is_debtor: bool = False
+    """The runs that have added other amounts than the one before, apart from those that `Leg._run` expects to."""
     spent_ms: float = 0
-    """The time of all runs, and of the late exchanges that the call has caused."""
+    """The time of all runs, and of the unpaid exchanges that the call has caused."""
+
+    # --- about the last run, even if `run` has been dropped
     has_guessed: bool = False
-    """Whether the last run has used a guessed word."""
+    """Whether it has used a guessed word."""
     has_changed: bool = False
-    """Whether the last run has added other amounts than the one before."""
+    """Whether it has added other amounts than the one before."""
     was_barred: bool = False
-    """Whether the last run was barred. A guess may be to blame for that once."""
-    has_missed: bool = False
-    """Whether the call's pattern is missing, has lacked something, or may have another contract's conflict keys."""
+    """Whether it was barred. A guess may be to blame for that once."""
     took_ms: float = 0
     last_gas: int = 0
-    """The gas that the last run has used."""
 
     @property
-    def is_stray(self) -> bool:
+    def has_left(self) -> bool:
+        """Whether the call has left its leg, and so will never run there again."""
+        return self.state >= State.LATER
+
+    @property
+    def lacks_group(self) -> bool:
         """Whether the call has conflict keys, but its source didn't know that and so didn't group it. It would have
-        to wait for each earlier leg.
+        to run again after each earlier leg.
         """
         return self.group == UNKNOWN_GROUP and bool(self.pattern and self.pattern.conflict_names)
 
@@ -59,8 +106,8 @@ class Call(Struct, gc=False):
     @property
     def outcome(self) -> tuple[Fate, int]:
         """The call's fate for its source, with the gas used if it was executed, and otherwise its runs on guesses."""
-        done = self.run.done if self.run and self.fate is Fate.EXECUTED else None
-        return self.fate, done.gas_used if done else self.runs - self.sure_runs
+        done = self.run.done if self.run and self.state is State.EXECUTED else None
+        return _FATES[self.state], done.gas_used if done else self.runs - self.sure_runs
 
     @property
     def cost_us(self) -> int:
@@ -69,15 +116,16 @@ class Call(Struct, gc=False):
         A call isn't charged if it has left its leg for a reason that says nothing about it. A slow run on
         guesses does: a crowd of those uses up the leg's time before any counts as unsettled.
         """
-        if self.fate is Fate.EXECUTED:
+        if self.state is State.EXECUTED:
             # Earlier calls have caused the further runs on true words, so those count only if they took longer.
             excused_ms = max(0, self.sure_runs - 1) * self.took_ms
             return int(1_000 * cost_ms(self.spent_ms - excused_ms, self.took_ms))
-        is_charged = self.fate >= Fate.UNSETTLED or (self.is_slow and self.has_guessed)
+        is_to_blame = self.state in (State.UNSETTLED, State.BARRED)
+        is_charged = is_to_blame or (self.is_slow and self.has_guessed)
         return int(1_000 * self.spent_ms) if is_charged else 0
 
     @property
-    def is_restless(self) -> bool:
+    def needs_exchange(self) -> bool:
         """Whether the call's last run has found new keys or other amounts, and so needs another exchange."""
         return self.has_guessed or self.has_changed
 
@@ -89,9 +137,16 @@ class Call(Struct, gc=False):
         return self.runs >= PAID_RUNS
 
     @property
+    def runs_unpaid(self) -> bool:
+        """Whether the call's undone runs count against the leg's time for unpaid runs."""
+        return self.is_debtor or self.runs > PAID_RUNS
+
+    @property
     def is_unsettled(self) -> bool:
         """Whether the call still needs another exchange after the runs that a fee covers, or after two slow ones."""
-        return self.is_restless and (self.has_used_paid_runs or (self.is_slow and self.runs > 1))
+        return self.needs_exchange and (
+            self.has_used_paid_runs or (self.is_slow and self.runs > 1)
+        )
 
     @property
     def is_slow(self) -> bool:
@@ -105,12 +160,13 @@ class Call(Struct, gc=False):
         """Return whether `run` has added the amounts that were predicted for the call, ignoring the sender's account,
         which pays the fee.
         """
-        promised, keys = self.promised or {}, run.added.keys() - {self.transaction.sender}
+        promised, keys = self.promised, run.added.keys() - {self.transaction.sender}
         return all(promised.get(key, 0) & MASKS[len(key)] == run.added[key] for key in keys)
 
     def note_run(self, run: WordRun, took_ms: float, *, is_sure: bool) -> None:
         """Make `run` the call's last one. `is_sure`: it has used no guessed word."""
         before, sender = self.run, self.transaction.sender
+        # The sender's account doesn't count: its fee changes with the gas that a run uses.
         self.has_changed = bool(self.runs) and (
             before is None
             or any(key != sender for key, _ in before.added.items() ^ run.added.items())
@@ -118,4 +174,4 @@ class Call(Struct, gc=False):
         self.run, self.runs, self.sure_runs = run, self.runs + 1, self.sure_runs + is_sure
         self.last_gas = run.done.gas_used if run.done else self.transaction.gas_limit
         self.took_ms, self.spent_ms = took_ms, self.spent_ms + took_ms
-        self.has_guessed, self.has_missed = not is_sure, self.has_missed or not is_sure
+        self.has_guessed, self.is_mispredicted = not is_sure, self.is_mispredicted or not is_sure

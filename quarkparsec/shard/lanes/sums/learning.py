@@ -26,7 +26,8 @@ class Learning:
         `waiting`: by layout, the calls that wait for a pattern.
         """
         alike, name_of = defaultdict[object, list[Call]](list), self._predictor.name_of
-        suspects = {call.pattern for call in calls if call.has_missed}
+        # A pattern that has mispredicted may serve several kinds of calls, so those are studied apart.
+        suspects = {call.pattern for call in calls if call.is_mispredicted}
         for call in calls:
             alike[name_of(call.transaction) if call.pattern in suspects else call.pattern].append(
                 call
@@ -46,16 +47,17 @@ class Learning:
         good = [call for call in calls if call.has_succeeded]
         runs = [(call, call.run) for call in (good if good or pattern else calls) if call.run]
         samples = [(call.transaction, run) for call, run in runs]
-        if not (wrong := [(call, run) for call, run in runs if call.has_missed]):
+        if not (wrong := [(call, run) for call, run in runs if call.is_mispredicted]):
             if pattern:
                 pattern.check(samples)
             return
         (call, run), wasted = wrong[0], sum([call.runs for call, _ in wrong]) + waiting_count
         # A run finds keys as well as a pattern does, so all kinds of a function's calls share one count.
-        name = function_of(first) + (b"conflict" if call.changes > 1 else b"keys")
+        lacks_conflict_key = call.changes > 1
+        name = function_of(first) + (b"conflict" if lacks_conflict_key else b"keys")
         if predictor.is_due(first, wasted, name if pattern else b""):
             study = Study(call.transaction, self._table.fork(run.seen), self._draft.context)
-            predictor.learn(samples, study, lacks_conflict_key=call.changes > 1)
+            predictor.learn(samples, study, lacks_conflict_key=lacks_conflict_key)
             self._draft.journal.faults.extend(study.faults)
 
 
@@ -64,7 +66,7 @@ def judge_patterns(calls: Sequence[Call]) -> None:
 
     The sample is spread evenly over the successful calls, so that a few odd ones decide nothing.
     """
-    suspects = {call.pattern: list[Call]() for call in calls if call.has_missed}
+    suspects = {call.pattern: list[Call]() for call in calls if call.is_mispredicted}
     for call in calls if suspects else ():
         if call.pattern in suspects and call.has_succeeded:
             suspects[call.pattern].append(call)

@@ -58,11 +58,13 @@ class Owner:
         self._first: Final[dict[bytes, int]] = {}
         """By key, the word after lane 1, before any leg."""
         self._rows: Final[dict[bytes, Entry]] = {}
+        """By key, the entry that has its word."""
         self._stores: Final[dict[bytes, Entry]] = {}
         """The contracts, storage partitions and row accounts that are known to have their slots here."""
         self._holders: Final[set[Recipient]] = set()
         """The storage partitions and row accounts that don't exist yet, and whose slots a leg uses."""
         self._lent: Final[dict[Entry, bytes]] = {}
+        """The cache of `_encoded`."""
 
     def answer(self, promises: Sequence[Promise]) -> list[Words]:
         """Record `promises`, one from each leg in order, and return for each leg the words that have changed for it.
@@ -131,6 +133,7 @@ class Owner:
             self._sent_words[leg],
             self._draft.journal,
         )
+        # `fields` becomes the account's new word, its nonce and balance, if the account must be written.
         before, after, fields, account_after = {}, {}, None, b""
         for key in keys:
             slot, word, amount = Slot(key[RECIPIENT_BYTES:]), sent_words[key], promised[key]
@@ -140,7 +143,9 @@ class Owner:
             elif slot != EXISTS:
                 before[slot] = word
                 if amount and not row.exists:
-                    fields = 0
+                    fields = (
+                        0  # a first write creates the account, even if the slot is CLEARED again
+                    )
                 if 0 < amount < CLEARED:
                     after[slot] = (word + amount) & WORD_MAX
         invariant(before.items() <= row.storage.items(), _SERIAL)
@@ -208,8 +213,9 @@ class Owner:
                 return False
         # Refuse an existing empty account, which a zero payment would delete. Also refuse a key for which legs name
         # different entries, because one is wrong about spreading.
-        is_odd = not row.exists if slot == EXISTS else not slot and row.exists and row.is_empty
-        if is_odd or not is_here or self._rows.setdefault(key, row) is not row:
+        is_missing = slot == EXISTS and not row.exists
+        is_empty = not slot and row.exists and row.is_empty
+        if is_missing or is_empty or not is_here or self._rows.setdefault(key, row) is not row:
             answer.refused.append(key)
             return False
         if not slot:

@@ -1,6 +1,10 @@
 """The sending side of the sums protocol: counts a shard's pending calls, distributes them among the *legs* (the
 shards that execute them), and applies their outcomes.
 
+Calls with the same conflict key form a *group*, which runs in one leg. A call that would belong to two groups, such
+as a swap over two pools that others use, too, gets SEVERAL_GROUPS and runs at the end of the last leg. So does a
+sender's swap in a second pool, with all its later calls, and so do the calls of debtors.
+
 The calls stay among the worklist's deferred transactions. So those that no leg has executed can take tickets.
 """
 
@@ -153,7 +157,7 @@ class Source:
             self._caches.dealt.put_all({call.transaction.hash: ShardKey(leg) for call in calls})
         return dealt
 
-    def settle(self, outcomes: Iterable[tuple[Call, tuple[Fate, int]]]) -> None:
+    def apply_outcomes(self, outcomes: Iterable[tuple[Call, tuple[Fate, int]]]) -> None:
         """Apply `outcomes`, which have the fate of each call that was dealt out, and its gas or its runs on guesses.
 
         Update the gas estimates, and remove the executed calls, and those left for another block, from the deferred
@@ -168,6 +172,7 @@ class Source:
                 misses[call.transaction.hash] = number
         self._work.tickets.endings[TicketEnding.EXECUTED] += len(executed)
         self._learn_gas(executed)
+        # `stopped` gets each sender's first call that wasn't executed, which decides for its later ones.
         deferred, stopped = self._work.deferred, dict[Recipient, Call]()
         for call in self._calls:
             sender = call.transaction.sender
@@ -182,8 +187,8 @@ class Source:
         self._work.deferred = {sender: queue for sender, queue in deferred.items() if queue}
         # A call that is barred by an absent shard says nothing about others.
         is_whole = len(self._lane_router.present) == self._lane_router.shard_count
-        worst = Fate.BARRED if is_whole else Fate.UNSETTLED
-        if failed := [call for call in stopped.values() if Fate.UNSETTLED <= call.fate <= worst]:
+        failures = (Fate.UNSETTLED, Fate.BARRED) if is_whole else (Fate.UNSETTLED,)
+        if failed := [call for call in stopped.values() if call.fate in failures]:
             self._note_misfits(failed)
         unsettled = [call for call in failed if call.fate is Fate.UNSETTLED]
         callers = Counter([function_of(call.transaction) for call in unsettled])
@@ -213,9 +218,10 @@ class Source:
                 self._caches.unstudied_gas[kind] = sum(used) // len(used)
 
     def _note_misfits(self, failed: Sequence[Call]) -> None:
-        """Remember the functions of which most calls have `failed` to settle in sums, or were barred.
+        """Remember the functions of which most calls have `failed` to settle in sums, or were barred: the
+        *misfits*. Their next calls form one group by their contract, or take tickets at once.
 
-        `failed` has at most one call of each sender, so one sender can't make a function a misfit.
+        It takes two failures, and `failed` has at most one call of each sender. So one sender can't make a misfit.
         """
         executed = [call.transaction for call in self._calls if call.fate is Fate.EXECUTED]
         successes = Counter(map(function_of, executed))
@@ -253,13 +259,13 @@ class Source:
                 continue
             size += len(call.raw)
             if (
-                call.to is None
+                call.to is None  # sums can't express creations, explicit shard keys or delegations
                 or call.from_key is not None
                 or call.authorizations
-                or candidate.stage
+                or candidate.stage  # a ranked call keeps its place in the fair queue
                 or candidate.is_pinned
-                or call.hash in suspects
-                or size > FRAME_BYTES_MAX // 4
+                or call.hash in suspects  # of having failed a round (`quarantine`)
+                or size > FRAME_BYTES_MAX // 4  # all calls may go to one leg, in one message
                 or (call.access_list and requested_key(call) is not None)
                 or (barred and function_of(call) in barred)
                 or self._time.excludes(kind_of(call))
@@ -301,10 +307,11 @@ class Source:
         counts = Counter(chain(*[keys for _, _, keys in predictions]))
         groups, homes = self._place_groups(counts, table)
         for calls in by_sender.values() if counts else ():
-            if len(calls) > 1 or len(calls[0][1]) > 1:
+            first, first_keys = calls[0]
+            if len(calls) > 1 or len(first_keys) > 1:
                 _join_groups(calls, groups, counts)
-            elif calls[0][1]:
-                calls[0][0].group = groups[calls[0][1][0]]
+            elif first_keys:  # the usual case, for which `_join_groups` gives the same
+                first.group = groups[first_keys[0]]
         return {
             group: homes[group] for group in {max(NO_GROUP, call.group) for call in self._calls}
         }
@@ -316,7 +323,8 @@ class Source:
         predictions = predictor.predict_all(calls, table)
         unknown = [index for index, (pattern, _, _) in enumerate(predictions) if pattern is None]
         layouts = Counter([layout_of(calls[index]) for index in unknown])
-        # A few calls without a pattern are cheapest in their contract's shard, so group them by contract.
+        # A few calls without a pattern are cheapest in their contract's shard, so group them by contract. More are
+        # dealt out like any others. Misfits are grouped by contract however many they are.
         for index in range(len(calls)) if misfits else unknown:
             call, (pattern, is_own, _) = calls[index], predictions[index]
             is_unknown = pattern is None and self.offered[index].runs_code
@@ -369,8 +377,8 @@ def _join_groups(
 
 
 def _class_of(tip: int) -> int:
-    """Round `tip` to a class on a logarithmic scale, by its five leading bits. Tips that differ by a tenth have
-    different classes.
+    """Round `tip` to a class on a logarithmic scale, by its five leading bits. Tips within 6 % of each other may
+    share a class, and those that differ by a tenth never do.
     """
     shift = max(0, tip.bit_length() - 5)
     return (shift << 4) + (tip >> shift)

@@ -10,13 +10,13 @@ from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.word_runner import WordRun
 from quarkparsec.shard.lanes.block_time import UNPAID_TIME_MS
 from quarkparsec.shard.lanes.draft import BlockDraft
-from quarkparsec.shard.lanes.predictor import SCOUTS_MAX
-from quarkparsec.shard.lanes.sums.call import Call
+from quarkparsec.shard.lanes.predictor import UNPREDICTED_CALLS_MAX
+from quarkparsec.shard.lanes.sums.call import Call, State
+from quarkparsec.shard.lanes.sums.guess_limit import GuessLimit
 from quarkparsec.shard.lanes.sums.leg import Leg
-from quarkparsec.shard.lanes.sums.scouts import Scouts
 from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, Costs
 from quarkparsec.state.word_table import EXISTS
-from quarkparsec.wire.sums import Fate, Standing
+from quarkparsec.wire.sums import Standing
 from tests.runners.scene import Scene
 from tests.shard.lanes.sums.dapps import (
     CHASE,
@@ -59,7 +59,7 @@ def test_eight_unknown_calls_run_on_guesses(count, noted):
 
 
 def test_a_call_leaves_with_its_fourth_change(noted, monkeypatch):
-    monkeypatch.setattr(Scouts, "is_unknown", lambda *_: False)  # whose changes wouldn't count
+    monkeypatch.setattr(GuessLimit, "is_unknown", lambda *_: False)  # whose changes wouldn't count
     played = SummingShards().play((ANN, (PAYING_CHASE, b"walk"), LIGHT))
     assert [each.needs_turn for each in played.settled.learned] == [True]
     assert max(changes for _, changes, _ in noted) == 4
@@ -100,7 +100,9 @@ def test_a_group_waits_for_another_pass_if_its_first_calls_fail(
     noted.clear()
     assert set(shards.play(*swaps, plan=plan_legs).ways) == {"s"}
     runs = Counter(passes for passes, _, _ in noted)
-    assert min(passes for passes in runs if runs[passes] > SCOUTS_MAX // 2) == first_pass
+    assert (
+        min(passes for passes in runs if runs[passes] > UNPREDICTED_CALLS_MAX // 2) == first_pass
+    )
 
 
 def test_honest_debtors_that_need_two_runs_lose_their_debts_although_the_unpaid_time_is_short(
@@ -125,27 +127,33 @@ def lone_leg(earlier_legs=0):
     work, time = MagicMock(), MagicMock()
     work.draft.context = Scene().block
     leg = Leg(work, MagicMock(), time, MagicMock(), earlier_legs)
-    return leg, Call(Scene().transaction(POOL), 0, 0, 1, promised={})
+    return leg, Call(Scene().transaction(POOL), 0, 0, 1, state=State.WAITING)
 
 
 @pytest.mark.parametrize(
-    ("has_strays", "has_guessed", "fate"),
-    [(False, False, Fate.UNSETTLED), (True, False, Fate.RETURNED), (True, True, Fate.UNSETTLED)],
+    ("has_strays", "has_guessed", "state"),
+    [
+        (False, False, State.UNSETTLED),
+        (True, False, State.RETURNED),
+        (True, True, State.UNSETTLED),
+    ],
 )
-def test_a_call_isnt_blamed_for_changes_behind_a_leg_with_strays(has_strays, has_guessed, fate):
+def test_a_call_isnt_blamed_for_changes_behind_a_leg_whose_calls_lack_their_group(
+    has_strays, has_guessed, state
+):
     leg, call = lone_leg(earlier_legs=1)
     call.runs, call.has_changed, call.has_guessed = PAID_RUNS, True, has_guessed
     leg._take_standings([Standing(1, 0, False, True, has_strays=has_strays)])
-    leg._leave_to_tickets(call)
-    assert call.fate is fate
+    leg._give_up(call)
+    assert call.state is state
 
 
 @pytest.mark.parametrize(
-    ("status", "barred", "fate"),
-    [(1, POOL + EXISTS, Fate.BARRED), (0, POOL + EXISTS, Fate.LATER), (0, MINT, Fate.BARRED)],
+    ("status", "barred", "state"),
+    [(1, POOL + EXISTS, State.BARRED), (0, POOL + EXISTS, State.WAITING), (0, MINT, State.BARRED)],
 )
 def test_two_barred_runs_on_guesses_bar_a_call_unless_they_have_only_undone_writes(
-    status, barred, fate, monkeypatch
+    status, barred, state, monkeypatch
 ):
     leg, call = lone_leg()
     leg.table.guessed.add(POOL)
@@ -154,4 +162,4 @@ def test_two_barred_runs_on_guesses_bar_a_call_unless_they_have_only_undone_writ
     monkeypatch.setattr(leg._ahead, "run", lambda *_: (run, 0))
     for _ in range(2):
         leg._run(call, is_closing=False)
-    assert call.fate is fate
+    assert call.state is state

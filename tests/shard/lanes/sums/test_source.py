@@ -196,9 +196,9 @@ def test_a_planted_bug_lets_one_sender_hold_up_the_others(bug, runs, monkeypatch
 
 
 def test_a_source_that_takes_no_tickets_is_found(monkeypatch):
-    def settle(source, outcomes, usual=Source.settle):
+    def settle(source, outcomes, usual=Source.apply_outcomes):
         usual(source, [(call, (min(fate, Fate.LATER), gas)) for call, (fate, gas) in outcomes])
 
-    monkeypatch.setattr(Source, "settle", settle)
+    monkeypatch.setattr(Source, "apply_outcomes", settle)
     check = test_no_call_starves_while_the_legs_are_full
     expect(Symptom("a call starves"), lambda _: check((robot((Do.CREATE,)), LIGHT)), [0])

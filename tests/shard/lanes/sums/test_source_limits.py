@@ -6,7 +6,7 @@ import pytest
 
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Candidate, Stage
 from quarkparsec.shard.lanes.predictor import Predictor
-from quarkparsec.shard.lanes.sums.call import Call
+from quarkparsec.shard.lanes.sums.call import Call, State
 from quarkparsec.shard.lanes.sums.source import Source
 from quarkparsec.shard.txpool.debts import Debts
 from quarkparsec.wire.load import NO_GROUP, UNKNOWN_GROUP, LegPlan
@@ -95,7 +95,7 @@ def test_the_runs_on_guesses_of_an_unsettled_call_count_as_misses(guessed_runs, 
 def test_of_several_callers_that_fail_alike_only_debtors_are_ranked(callers, is_debtor, stage):
     source = source_with(calls := [call_of(sender) for sender in range(callers)])
     calls[0].is_debtor = is_debtor
-    source.settle([(call, (Fate.UNSETTLED, 2)) for call in calls])
+    source.apply_outcomes([(call, (Fate.UNSETTLED, 2)) for call in calls])
     assert source._work.deferred[calls[0].transaction.sender][0].stage is stage
 
 
@@ -122,7 +122,7 @@ def test_a_slow_large_call_leaves_its_leg_a_run_earlier(gas, gas_used, took_ms, 
 def test_a_slow_run_on_guesses_is_charged_even_if_the_leg_only_ran_out_of_time(is_sure, cost_us):
     call = call_of(1, gas=HEAVY_GAS_MIN)
     call.note_run(MagicMock(added={}, done=None), 2, is_sure=is_sure)
-    call.fate = Fate.RETURNED
+    call.state = State.RETURNED
     assert call.cost_us == cost_us
 
 
@@ -131,7 +131,7 @@ def test_a_payment_goes_ahead_while_its_senders_next_call_waits_for_a_leg():
     queue = source._work.deferred[sender := call.transaction.sender]
     payment = Candidate(call_of(1, gas=21_000).transaction, 0, False)
     queue[:] = payment, *queue, payment
-    source.settle([(call, (Fate.LATER, 0))])
+    source.apply_outcomes([(call, (Fate.LATER, 0))])
     assert source._work.deferred == {sender: [payment]}
 
 
