@@ -2,13 +2,17 @@
 
 **The rule: with its estimate, a transaction does everything that it always does with plenty of gas.**
 
-*Plenty* is the highest limit that the transaction could get, and that its sender can buy beside its payments.
-*Always* leaves out what follows the exact limit, such as a logged `gasleft()`, or a die that it seeds (`is_like`).
-Success alone, which geth asks for, isn't enough: a contract may continue when an inner call has run out of gas, or
-skip work when little is left.
+*Plenty* is the highest limit that the transaction could get, and whose price leaves its sender the ether that the
+call spends. *Always* leaves out what follows the exact limit, such as a logged `gasleft()`, or a random number that
+it seeds (`is_like`). Success alone, which geth asks for, isn't enough: a contract may continue when an inner call has
+run out of gas, or skip work when little is left.
 
-Few senders are short of ether, so the first search compares with a run that gets the highest limit for free. Only if
-no limit matches that run does a second search find out how much gas the payments leave room for.
+Runs are compared by their *effects*: the slots and accounts that they change, their logs and their output.
+
+A sender *buys* its gas before the call begins. So a wallet whose code sends nearly all its ether away can fail with a
+high limit, and succeed with a lower one. Few senders are that short of ether, so the first search compares with a run
+that gets the highest limit for free. Only if no limit matches that run does a second search find out how much gas the
+sender can buy without harming the call.
 
 The search is geth's (eth/gasestimator). The gas that the run with plenty has used before its refunds is a lower
 bound. A good guess, which adds a call's stipend and the 64th that a call can't pass on, is often an upper bound at
@@ -122,20 +126,20 @@ class JournalTrials(NamedTuple):
 
 
 class _Estimator:
-    """Searches for the gas limit of one call in one block, and caches its runs. The *baseline* is the run with plenty
-    of gas, the highest limit."""
+    """Searches for the gas limit of one call in one block, and caches its runs."""
 
     def __init__(
         self, runner: Trials, wanted: CallMessage, block: BlockContext, gas_cap: int
     ) -> None:
         self._runner, self._wanted = runner, wanted
         self._highest = _highest(runner, wanted, block, gas_cap)
+        """The limit that counts as plenty. The second search lowers it."""
         # With one block for all runs, they share the interpreter's cache.
         is_free = block.base_fee and not wanted.max_fee_per_gas
         self._block: Final = block._replace(base_fee=Wei(0)) if is_free else block
         self._trials: Final[dict[tuple[int, int], Trial]] = {}
         self._bought = 0
-        """The gas that the sender pays for in the baseline run."""
+        """The gas that the sender buys in the run with plenty. Only `_estimate_short_of_ether` raises it."""
 
     def run(self, gas_limit: int, bought: int | None = None) -> Trial | None:
         """Run the call with `gas_limit`, and return None if it fails. The sender pays for `bought` gas; by default
@@ -148,18 +152,18 @@ class _Estimator:
         is_plain = _is_plain(self._runner, self._wanted) and self._highest >= TRANSACTION_GAS
         if is_plain and self.run(TRANSACTION_GAS):
             return Gas(TRANSACTION_GAS)
-        plenty = self._baseline_run()
+        plenty = self._run_with_plenty()
         suffices = self.suffices if plenty.lowest_gas is None else plenty.lowest_gas.__le__
         spent = plenty.spent
         gas = _bisect(suffices, spent - 1, self._highest, _guess(spent))
         if suffices(gas):
             return gas
-        if (affordable := self._highest_beside_payments()) is None:
-            return self._estimate_without_payments()
+        if (affordable := self._highest_that_leaves_ether()) is None:
+            return self._estimate_short_of_ether()
         self._highest = affordable
-        # A call that is cut short burns its gas, so the gas that the baseline has spent is no lower bound here.
+        # A call that is cut short burns its gas, so what the run with plenty has spent is no lower bound here.
         return _bisect(
-            self.suffices, TRANSACTION_GAS, affordable, _guess(self._baseline_run().spent)
+            self.suffices, TRANSACTION_GAS, affordable, _guess(self._run_with_plenty().spent)
         )
 
     @property
@@ -170,7 +174,7 @@ class _Estimator:
     def suffices(self, gas_limit: int, bought: int | None = None) -> bool:
         """Return whether the call succeeds with `gas_limit`, and has the same effects as with plenty of gas, apart
         from values that merely depend on the limit, such as a logged `gasleft()`. `bought` is as in `run`."""
-        plenty = self._baseline_run()
+        plenty = self._run_with_plenty()
         if plenty.lowest_gas is not None:
             return gas_limit >= plenty.lowest_gas
         if (trial := self.run(gas_limit, bought)) is None:
@@ -178,6 +182,7 @@ class _Estimator:
         if trial.effects == plenty.effects and trial.failed_frames <= plenty.failed_frames:
             return True
         # Each sample costs a run. So only cached ones are used while the call may simply need a little more gas.
+        # That is unlikely once it has spent as much as with plenty, or has a limit well above that.
         has_failures = trial.failed_frames > plenty.failed_frames
         ample = plenty.spent * 3 // 2 if has_failures else _guess(plenty.spent)
         may_run = trial.spent == plenty.spent or gas_limit >= ample
@@ -190,15 +195,15 @@ class _Estimator:
             trial, samples, self._nearby(trial, bought)
         )
 
-    def _highest_beside_payments(self) -> int | None:
-        """Find the highest gas limit that the sender can pay for and still afford the payments that the call makes.
+    def _highest_that_leaves_ether(self) -> int | None:
+        """Find the highest gas limit whose price leaves the sender the ether that the call spends.
         Return None if there is none, or if the sender's funds aren't what limits the call."""
         limits = range(self._highest + 1)
         gas = bisect_left(limits, True, key=lambda limit: self._is_unaffordable(limit, limit)) - 1
         # A contract may begin work that this limit can't finish, and skip that work with a lower one.
         while gas >= TRANSACTION_GAS and (not self.run(gas) or self._is_unaffordable(gas, gas)):
             gas -= gas // 8
-        # If even paying for the highest limit doesn't harm this run, it has too little gas to reach the payments.
+        # If even paying for the highest limit doesn't harm this run, it has too little gas to get to the spending.
         return gas if self._is_unaffordable(gas, self._highest) else None
 
     def _is_unaffordable(self, gas_limit: int, bought: int) -> bool:
@@ -212,9 +217,12 @@ class _Estimator:
             trial, [free, self.run(gas_limit, 1) or free]
         )
 
-    def _estimate_without_payments(self) -> Gas:
-        """Estimate the gas for a sender that can't afford both the gas and the call's payments: find the exact limit
-        for what the call does once the gas is paid. Raises ExceedsAllowance or AlwaysFails."""
+    def _estimate_short_of_ether(self) -> Gas:
+        """Estimate the gas for a sender that can't afford both the gas and the ether that the call spends: find the
+        exact limit for what the call does once the gas is bought. Raises ExceedsAllowance or AlwaysFails.
+
+        Buying more gas may change what the call does, and so what it needs. Then the search begins again.
+        """
         for _ in range(PURCHASES_MAX):
             suffices = partial(self.suffices, bought=self._bought)
             gas = bisect_left(range(self._highest), True, self._bought, key=suffices)
@@ -222,18 +230,19 @@ class _Estimator:
                 return Gas(gas)
             self._bought = gas
         if not self.run(self._bought):
-            self._baseline_run()  # raises the reason, if more gas wouldn't help
+            self._run_with_plenty()  # raises the reason, if more gas wouldn't help
             raise ExceedsAllowance(self._bought)
         return Gas(self._bought)
 
     def _samples(self, plenty: Trial, *, may_run: bool) -> Iterator[Trial]:
-        """Yield successful runs with the highest limit and with higher ones, to compare with the baseline `plenty`.
+        """Yield successful runs with the highest limit and with higher ones, to compare with the run `plenty`.
         Without `may_run`, yield only cached runs.
 
         No lower limit is tried, because the highest may be only just enough. The runs pay for at least 21,000 gas, as
         any transaction does, which reveals the effects that depend on the sender's exact balance.
         """
         unused, bought = self._highest - plenty.spent, max(self._bought, TRANSACTION_GAS)
+        # The limits differ in coarse steps and, by `number`, in their lowest bits.
         higher = [
             self._highest + unused // number + number for number in range(1, SAMPLES_MAX + 1)
         ]
@@ -253,7 +262,7 @@ class _Estimator:
             runs.append(run)
         return runs[1:]
 
-    def _baseline_run(self) -> Trial:
+    def _run_with_plenty(self) -> Trial:
         """Return the run with plenty of gas. Raises ExceedsAllowance or AlwaysFails if it fails."""
         trial = self._try(self._highest, self._bought)
         if trial is None or trial.result.error == OUT_OF_GAS:
@@ -272,6 +281,7 @@ class _Estimator:
         return self._trials[key]
 
     def _key(self, gas_limit: int, bought: int) -> tuple[int, int]:
+        """Return a run's key in the cache. Without a gas price, it makes no difference how much gas is bought."""
         return gas_limit, bought * self._wanted.max_fee_per_gas
 
 
@@ -378,6 +388,7 @@ def is_like(trial: Trial, samples: Sequence[Trial], nearby: Sequence[Trial] = ()
     plenty = samples[0]
     if not (does_same_work(trial, plenty) or _works_as_much(trial, samples)):
         return False
+    # The effects whose difference the gas limit doesn't explain.
     differing = [
         name
         for name in trial.effects.keys() | plenty.effects.keys()
@@ -437,11 +448,13 @@ def _follows_limit(
     """Return whether the effect `name` differs between `trial` and `samples[0]` only in bits that depend on the gas
     limit, judging by how it varies among `samples` and the `nearby` runs."""
     runs = trial, *samples, *nearby
+    # A run that doesn't change a slot has no effect for it, and leaves the word that the others have replaced.
     unchanged = next((run.replaced[name] for run in runs if name in run.replaced), None)
     values = [run.effects.get(name, unchanged) for run in runs]
     texts = [_bytes_of(value) for value in values]
     size = len(texts[0])
     if not 0 < size <= COMPARED_BYTES_MAX or any(len(text) != size for text in texts):
+        # These can't be compared bit by bit. It is enough that the effect varies among the samples at all.
         return any(value != values[1] for value in values[2 : 1 + len(samples)])
     for start in range(0, size, SLOT_BYTES):
         own, *others = (
@@ -458,13 +471,15 @@ def _explains(low: Sequence[_Word], high: Sequence[_Word]) -> bool:
     word's values in runs with low limits, and `high` in runs with plenty of gas. Each differing bit must also vary
     within one of the two series, or lie within the reach of a steady trend."""
     own, wanted = low[0], high[0]
-    # Runs with the same limit differ only in the gas that their sender has bought.
+    # Runs with the same limit differ only in the gas that their sender has bought. So a word that differs between
+    # them records the sender's balance, which any other limit changes, too.
     records_balance = any(word != wanted for word in high if word.gas_limit == wanted.gas_limit)
     if own.value == wanted.value or records_balance:
         return True
     # A recorded gas value may have a cap, which all high limits reach. Unlike a count of work, it changes in fine
     # steps among the low limits.
     fine = low if len({word.value for word in low}) >= SERIES_MIN else ()
+    # The mask of the bits that are known to vary with the limit.
     explained = reduce(or_, [word.value ^ wanted.value for word in high])
     for byte in _BYTE_MASKS:
         # Among low limits, even a flag takes two values if its threshold lies between them, so three are required.
