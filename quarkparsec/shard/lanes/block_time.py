@@ -74,7 +74,7 @@ class BlockTime:
     @property
     def has_time_for_batch(self) -> bool:
         """Whether payments and light transactions both have time left, as far as is known."""
-        return self._left_ms[Kind.PAYMENT] > 0 < self._left_ms[Kind.LIGHT]
+        return self._left_ms[Kind.PAYMENT] > 0 and self._left_ms[Kind.LIGHT] > 0
 
     @property
     def job_ms(self) -> float:

@@ -28,15 +28,15 @@ UNDERPRICED: Final = "transaction underpriced"
 _STALE_ENTRIES_MAX: Final = 1_024
 """The heaps are dropped when each has more entries than this, plus three for each transaction. Two may be current."""
 
-_Standing = tuple[bool, bool, int]
-"""An account's rank, lowest first: has no queued transactions, has no unsecured ones, −(transactions beyond the
-guarantee)."""
+_Protection = tuple[bool, bool, int]
+"""How well an account is protected from eviction, least first: has no queued transactions, has no unsecured ones,
+−(transactions beyond the guarantee)."""
 
-_ORDINARY: Final[_Standing] = True, True, 0
+_ORDINARY: Final[_Protection] = True, True, 0
 
-_Entry = tuple[_Standing, int, int, int, int, int, Hash32]
-"""A standing; a transaction's tip and fee cap, in the heap's order; its −nonce and −arrival; the version of its
-account's queue, or 0 if the entry doesn't depend on that; and its hash."""
+_Entry = tuple[_Protection, int, int, int, int, int, Hash32]
+"""An account's protection; a transaction's tip and fee cap, in the heap's order; its −nonce and −arrival; the
+version of its account's queue, or 0 if the entry doesn't depend on that; and its hash."""
 
 
 def price_of(transaction: Transaction, base_fee: int) -> tuple[int, int, int]:
@@ -68,7 +68,7 @@ def eviction_refusal(
 class EvictionOrder:
     """The transactions of a pool, ordered by which is the first to go.
 
-    Each transaction has an entry with the ordinary standing. An account with a lower standing has another one, for
+    Each transaction has an entry with the ordinary protection. An account with less protection has another one, for
     its last transaction. Outdated entries are skipped when they reach the top, so a change takes O(log n).
 
     The lowest effective tip is either the lowest tip, or what the base fee leaves of the lowest fee cap. So there is
@@ -92,7 +92,7 @@ class EvictionOrder:
         """Counts the changes of all accounts, so that a sender who returns never matches an entry from before."""
 
     def changed(self, queue: AccountQueue, added: Pooled | None = None) -> None:
-        """Update the standing of `queue`, which still has transactions. `added`: its new transaction, if any."""
+        """Update the protection of `queue`, which still has transactions. `added`: its new transaction, if any."""
         queue.version = self._changes = self._changes + 1
         if not self._is_built:
             return
@@ -147,19 +147,19 @@ class EvictionOrder:
         return None
 
     def _entry_of_tail(self, queue: AccountQueue) -> _Entry | None:
-        """Return the entry for the last transaction of `queue`; None if that has the ordinary standing."""
+        """Return the entry for the last transaction of `queue`; None if that has the ordinary protection."""
         excess = len(queue) - (1 if queue.is_delegated else self._guaranteed)
         if excess <= 0 and not queue.queued:
             return None
-        standing = not queue.queued, not queue.has_unsecured, -max(0, excess)
-        return _entry(standing, queue.tail, queue.version)
+        protection = not queue.queued, not queue.has_unsecured, -max(0, excess)
+        return _entry(protection, queue.tail, queue.version)
 
 
-def _entry(standing: _Standing, item: Pooled, version: int) -> _Entry:
+def _entry(protection: _Protection, item: Pooled, version: int) -> _Entry:
     tip, fee_cap = item.transaction.max_priority_fee_per_gas, item.transaction.max_fee_per_gas
-    return standing, tip, fee_cap, -item.nonce, -item.arrival, version, item.transaction.hash
+    return protection, tip, fee_cap, -item.nonce, -item.arrival, version, item.transaction.hash
 
 
 def _fee_cap_first(entry: _Entry) -> _Entry:
-    standing, tip, fee_cap, nonce, arrival, version, transaction_hash = entry
-    return standing, fee_cap, tip, nonce, arrival, version, transaction_hash
+    protection, tip, fee_cap, nonce, arrival, version, transaction_hash = entry
+    return protection, fee_cap, tip, nonce, arrival, version, transaction_hash

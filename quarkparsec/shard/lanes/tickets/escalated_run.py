@@ -1,16 +1,17 @@
 """Executes the transactions of a lock `escalation`, and chooses how each gets what it lacks of other shards.
 
-A run that lacks a key has two options. It can *wait* for that key, which takes a round trip. Or it can *scout*, in a
-reconnaissance run: continue with placeholders (`state.missing`), fetch all that it has lacked in one round trip, and
-run again. Nothing changes during an escalation, so scouting finds all reads that don't depend on each other, however
-many they are. Waiting is better for a chain of reads, where scouting finds only the next link.
+A run that lacks a key has two options. It can *wait* for that key, which takes a round trip. Or it can become a
+*reconnaissance run*: continue with placeholders (`state.missing`), fetch all that it has lacked in one round trip,
+and run again. Nothing changes during an escalation, so reconnaissance finds all reads that don't depend on each
+other, however many they are. Waiting is better for a chain of reads, where reconnaissance finds only the next link.
 
-So a transaction scouts first, and again for as long as each next run really uses the keys that were found. Otherwise
-it waits for some keys before it scouts again, and for more each time. With a long series of fetches from one
-contract, it also asks for pages of its storage (`state.paging`), and for a spread contract from all shards at once.
+So a transaction begins with reconnaissance, and repeats it for as long as each next run really uses the keys that
+were found. Otherwise it waits for some keys before it tries that again, and for more each time. With a long series of
+fetches from one contract, it also asks for pages of its storage (`state.paging`), and for a spread contract from all
+shards at once.
 
 All shards wait for an escalation, so it is short. Only its first transaction gets more than that time: a fixed number
-of fetches and of scouting runs, which are the same on any host.
+of fetches and of reconnaissance runs, which are the same on any host.
 """
 
 from collections import Counter
@@ -31,11 +32,11 @@ from quarkparsec.wire.lanes import Needs, Obstacle, Outgoing
 FETCHES: Final = 128
 """The fetches that an escalation's first transaction gets even if the time is up."""
 
-SCOUTING_RUNS: Final = 3
+RECONNAISSANCE_RUNS: Final = 3
 """The reconnaissance runs that the first transaction gets even if the time is up, plus one for its last fetch. It
-gets none once they have found SCOUTED_KEYS missing keys."""
+gets none once they have found RECONNAISSANCE_KEYS missing keys."""
 
-SCOUTED_KEYS: Final = 8_192
+RECONNAISSANCE_KEYS: Final = 8_192
 """More keys than one run can lack with 2²⁴ gas. So a first run that placeholders have misled leaves room for a
 second."""
 
@@ -54,7 +55,7 @@ long."""
 TOO_MUCH_CODE: Final = "dropped unpaid: it needs more code of other shards than a block can carry"
 
 
-class Scouting:
+class Reconnaissance:
     """Decides when the runs of one transaction are reconnaissance runs."""
 
     def __init__(self) -> None:
@@ -75,7 +76,7 @@ class Scouting:
         that was useless, and more keys are fetched one by one before the next.
         """
         if self._found:
-            # In a chain whose links have several keys each, scouting looks useful, too. But not for long.
+            # In a chain whose links have several keys each, reconnaissance looks useful, too. But not for long.
             is_confirmed = len(self._found & used) > self.runs
             self._waits_max = 0 if is_confirmed else WAITS_MIN * (self._waits_max or 1)
             self._found = frozenset()
@@ -121,7 +122,7 @@ class EscalatedRun:
         """By transaction that has run, its fetches plus one. The escalation's time is charged in this ratio."""
         self._fetches = 0
         self._is_over = False
-        self._scouting = Scouting()
+        self._reconnaissance = Reconnaissance()
         self._used: Sequence[bytes] | None = None
         """The keys that the present run had used when it got its first placeholder; None until then."""
 
@@ -152,7 +153,7 @@ class EscalatedRun:
         """Run `task` until it is decided, fetching after each reconnaissance run what that has lacked. Refuse it if
         it can't finish in this escalation.
         """
-        known, self._scouting = set(task.needs), Scouting()
+        known, self._reconnaissance = set(task.needs), Reconnaissance()
         while True:
             task.needs.clear()  # guesses that this run doesn't confirm would pile up
             self._used, self._missing.is_limited = None, True
@@ -160,7 +161,7 @@ class EscalatedRun:
             self._decider.end_leg(self.loan)
             if decision is not Decision.MISSED or self._missing.is_limited:
                 break
-            self._scouting.ended(task.lacking)
+            self._reconnaissance.ended(task.lacking)
             wanted = Wanted(self._lane_router)
             wanted.suggest(task.lacking)
             self._fetch_all(wanted)
@@ -202,7 +203,7 @@ class EscalatedRun:
         fetches_left = self._fetches_left()
         if fetches_left <= 0:
             self._is_over = True
-        elif self._should_scout(is_last_fetch=fetches_left == 1):
+        elif self._uses_placeholders(is_last_fetch=fetches_left == 1):
             self._missing.is_limited = False
         else:
             self._fetches += 1
@@ -238,13 +239,13 @@ class EscalatedRun:
         is_first = not self.steps
         return owed - self._fetches if is_first else 0
 
-    def _should_scout(self, *, is_last_fetch: bool) -> bool:
+    def _uses_placeholders(self, *, is_last_fetch: bool) -> bool:
         """Return whether the present run continues with placeholders, instead of waiting for the key that it
         lacks.
         """
-        scouting = self._scouting
-        is_due = scouting.is_due(self.loan.taken)
+        reconnaissance = self._reconnaissance
+        is_due = reconnaissance.is_due(self.loan.taken)
         if self.took_ms < self._budget_ms:
             return is_due
-        is_owed = is_last_fetch or (is_due and scouting.runs < SCOUTING_RUNS)
-        return is_owed and scouting.keys < SCOUTED_KEYS
+        is_owed = is_last_fetch or (is_due and reconnaissance.runs < RECONNAISSANCE_RUNS)
+        return is_owed and reconnaissance.keys < RECONNAISSANCE_KEYS
