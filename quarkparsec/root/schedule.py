@@ -75,7 +75,8 @@ CAUTION_MS: Final = 60_000
 
 TURN_PAUSE_GAS: Final = 2_000_000
 """After a long lock escalation, waiting transactions get its duration once more for each so much of its gas, before
-the next escalation. Gas is the measure, because on a slow host all escalations are long."""
+the next escalation. Gas is the measure, because on a slow host all escalations are long. So after 6 million gas in an
+epoch of 1 s, the next escalation waits for 1 s of light epochs, and then for 3 s more."""
 
 TURN_PAUSES_MAX: Final = 8
 """The most such pauses after a lock escalation. So escalations still get a tenth of the time."""
@@ -115,7 +116,7 @@ BACKLOG_EPOCH_MS: Final = 250
 
 WALLET_WAIT_MS: Final = 450
 """The most that a backlog may make a wallet wait: the interval to the next epoch, plus twice the last epoch's
-duration."""
+duration. So after an epoch that took 120 ms, the interval is at most 450 − 240 = 210 ms."""
 
 SLOW_EPOCH_MS: Final = 1_000
 """The interval of empty blocks while no pending transaction can run. They let the base fee fall, and detect whether
@@ -202,6 +203,7 @@ class Pace:
         if now_ms < self._light_until_ms:
             return SlowWork(takes_debtors=takes_debtors)
         is_cautious = now_ms < self._cautious_until_ms
+        # A cautious epoch with an escalation takes no heavy transactions, so it yields to them every other time.
         yields = self._had_turn or (bool(self._behind) and now_ms < self._turn_due_ms)
         turn = None if is_early or (is_cautious and yields) else self._next_turn(present)
         self._had_turn = turn is not None

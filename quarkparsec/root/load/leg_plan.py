@@ -4,7 +4,11 @@ order, and whose calls.
 1. *Choose* as many legs as the calls are worth, where most of them or their contracts are.
 2. *Place* each group in one leg: at home, unless that has its share already.
 3. *Admit* gas by descending tips, as far as there is capacity.
-4. *Deal* the calls without a group. They stay in their shard, and only a surplus moves.
+4. *Deal* the calls without a group. They stay in their shard, and only a surplus moves. So even one sender's calls
+   can fill all legs.
+
+A *group* is the calls with one conflict key, and its *home* the shard in which they would borrow least. The plan
+depends on this epoch's calls alone.
 """
 
 from collections import Counter, defaultdict
@@ -43,7 +47,8 @@ def plan_legs(
     calls = sum(shard.calls for shard in census.values())
     if not calls or calls < calls_min:
         return {}
-    # A leg exchanges messages with every participant, and each costs about as much as a call.
+    # A leg exchanges messages with every participant, and each costs about as much as a call. So there is one leg for
+    # every 32 calls, or for every 100 if as many shards take part.
     capacities = _choose(
         census, participants, present, calls // max(2 * calls_min, len(participants))
     )
@@ -55,6 +60,7 @@ def plan_legs(
         for leg in capacities
     }
     legs = _rotated([leg for leg in capacities if sources[leg]], rotation)
+    # Calls of several groups run after all of those.
     legs.sort(key=lambda leg: leg == places.get(SEVERAL_GROUPS))
     owners = tuple(sorted({*participants, *legs})) if legs else ()
     others = sum(shard.ticket_senders for shard in census.values())
@@ -99,6 +105,7 @@ def _choose(
         for _, group, gas in shard.demands:
             total += gas
             nearby[shard.homes[group]] += gas
+            # A call without a group can stay with its sender, so it counts half for that shard, too.
             nearby[source] += gas // 2 * (group == NO_GROUP)
     usual, capacities = max(shard.room for shard in census.values()), _Gas()
     for shard_id in sorted(present, key=lambda shard: (-nearby[shard], shard not in participants)):
@@ -107,6 +114,7 @@ def _choose(
             break
         own = census.get(shard_id, Census(usual))
         block_room = own.block_room or own.room
+        # Payments and tickets keep the gas that they need, up to half a block.
         capacities[shard_id] = min(own.room, max(block_room // 2, block_room - reserved[shard_id]))
     return capacities
 

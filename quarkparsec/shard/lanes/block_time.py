@@ -26,8 +26,15 @@ LATER_LANE_TIME_MS: Final = 100
 for its own, so under a flood of calls between shards, this keeps its wait below half a second."""
 
 UNPAID_TIME_MS: Final = LATER_LANE_TIME_MS // 2
-"""The time that runs without a fee may take: undone heavy runs in lane 1, and in lane 2 the undone runs of debtors,
-and of calls that keep missing. Sums and tickets each have this much."""
+"""The time that undone runs, for which nobody pays, may take in a block. It grows with `min_epoch_ms` like lane 2's
+budget. Lane 1, sums and tickets each have this much:
+
+    in       what counts                                 when it is used up
+    lane 1   runs of heavy transactions                  the other heavy transactions go to lane 2
+    sums     runs of debtors, and any after PAID_RUNS    such calls take tickets once they are unsettled, or wait for
+                                                         the next block if they haven't run yet
+    tickets  runs of calls with REPEATED_MISSES misses   such calls wait for the next block
+"""
 
 PLANNED_TIME_SHARE: Final = 0.8
 """The share of its time budget that a leg of sums is filled to. A call that gets no time invalidates the sums that

@@ -6,6 +6,9 @@ A call gets the pattern of the most similar studied call, which has
 1. the same *function*, and the same contracts in its data;
 2. the same function: the same contract and layout;
 3. the same *layout*: the selector, and the length of the data. So one Safe's pattern serves all others.
+
+Sums and tickets use the same patterns. A study costs as much as many runs, so it is only made after a missing or
+wrong pattern has cost as much. A function that no pattern fits is studied less and less often.
 """
 
 from collections.abc import Sequence

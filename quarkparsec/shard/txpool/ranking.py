@@ -12,6 +12,11 @@ A block may have time for only one call. So an order keeps the first place until
 and then the next order leads. Calls that want an escalation have a line of their own, because escalations are rarer
 than batches.
 
+A call's wait beside a flood therefore depends on the smallest of three numbers: the contracts in its line times its
+position among its own contract's calls, the calls that came after it, and those that came before it. It only grows
+with the flood if the call arrives amid it, and the flood uses either the call's own contract or a new one each time.
+A call is always amid a flood that keeps sending.
+
 Ranked transactions get every second place in lane 2 (`lanes.tickets.submitter`), so they can't shut out the others.
 """
 

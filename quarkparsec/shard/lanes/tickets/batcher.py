@@ -4,7 +4,8 @@ A batch locks all that its transactions are predicted to need of other shards, t
 Then they run one after the other on that loan, and one commit returns what they have changed. So a batch takes the
 same few messages for each lender, however many transactions it has, as in Calvin and Aria.
 
-Before a batch locks, the `scout` finds the addresses at which its calls of factories will create contracts.
+Before a batch locks, the `scout` finds the addresses at which its calls of factories will create contracts. That
+counts against the block's time, and pauses like a batch.
 
 A transaction that lacks something, or meets an older ticket, is left to the next batch with the later ones of its
 sender. If a batch has executed nothing, the next one keeps its ticket, and so its place in the lenders' queues.

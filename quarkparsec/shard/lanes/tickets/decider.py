@@ -14,7 +14,8 @@ entries are free. A run that lacks something of other shards is undone, too, and
 too many such *misses*, the transaction needs a lock `escalation`.
 
 Transactions that follow each other share an *execution leg* in the block, whose borrowed accounts stay in the journal
-until it ends. It ends before anything else happens in this shard, and after each run that is undone.
+until it ends. It ends before anything else happens in this shard, such as a message that arrives while the batch
+pauses. It also ends after each run that is undone, and after a transaction that creates or deletes an account.
 
 In the lane's serial order, a transaction comes after everything that any of its participants has committed before.
 """

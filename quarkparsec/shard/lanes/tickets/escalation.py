@@ -62,6 +62,7 @@ class LockEscalation:
         self._decider: Final = decider
         self._time: Final = time
         self._budget_ms: Final = max(BLOCK_TIME_MS, lane_ms)
+        """For how long the escalation fetches. `lane_ms` grows with `min_epoch_ms`, and with slow round trips."""
         self._submission_id: tuple[ShardId, int] | None = None
         """The shard that has submitted, and the number of its submission."""
         self._tasks: list[Task] = []

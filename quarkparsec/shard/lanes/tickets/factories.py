@@ -2,7 +2,12 @@
 
 A new contract's address must be locked at its home, so it must be known before the batch runs. The `scout` finds it
 by a reconnaissance run. Most addresses also follow from the call and the factory's nonce or counter, by `Formulas`.
-Those replace the runs from the moment that they have been right about one, and until a call misses.
+Those replace the runs from the moment that they have been right about one, and until a call misses. So a call runs
+once with formulas, and twice without.
+
+Formulas cover CREATE, and CREATE2 with a salt and constructor arguments that are taken or hashed from the sender, the
+call's data or a counter. They come from a study of one call, which is made once STUDY_RUNS runs weren't predicted,
+and again whenever that count has doubled.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -79,8 +84,8 @@ class Factory:
     is_trusted: bool = False
     """Whether the pattern was right about the last reconnaissance run, and no call has missed since."""
     credit: int = 0
-    """By how many the recent runs that have created outnumber the others. Without credit, no run is spent on
-    scouting: the function may only create now and then, like a router that adds a missing pair."""
+    """By how many the recent runs that have created outnumber the others, up to STUDY_RUNS. Without credit, no run is
+    spent on scouting: the function may only create now and then, like a router that adds a missing pair."""
 
     def count(self, *, has_created: bool, is_right: bool = False) -> None:
         """Record an undone run, and whether the pattern has predicted it."""

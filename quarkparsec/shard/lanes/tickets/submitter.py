@@ -2,7 +2,7 @@
 
 Each destination has one submission at a time. It has first one transaction of each sender, then a second, and so on.
 A destination that ran out of time in the last round gets only this shard's share of a batch of light calls, and more
-as long as it executes them all.
+as long as it executes them all. So a backlog costs little.
 
 A sender's next transactions for another destination wait for the answer, so its nonces stay in order. Transfers to
 other shards are only submitted if a call follows them; the others are left to lane 3, which needs no locks. If a
