@@ -4,22 +4,24 @@ The results are those of `dispatch.execute`, one after the other. But such a cal
 that of contracts. So all transactions of a batch are checked first, then all calls run in one visit to the native
 interpreter, and then all pay. Nothing is journaled in between, and a batch can't be undone.
 
-A transaction that may need anything else isn't ordinary. It ends the batch, and `dispatch.execute` has the rules for
-it.
+A transaction that may need anything else isn't ordinary. It ends the batch, and is left to `dispatch.execute`. So is
+one that `validity.check` refuses, because a batch underestimates the balances of its senders.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable
 from typing import Final
 
-from quarkparsec.chain.fees import effective_gas_price, gas_after_refund, intrinsic_and_floor_gas
+from quarkparsec.chain.fees import gas_after_refund
 from quarkparsec.chain.fork import PRECOMPILES
 from quarkparsec.chain.permissions.roles import ROLE_CONTRACTS
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.crypto.keccak import EMPTY_HASH
+from quarkparsec.errors import Rejected
 from quarkparsec.runners import dispatch
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import FAILURE, SUCCESS, BatchCall, BatchResult, Done
+from quarkparsec.runners.validity import GasTerms, check
 from quarkparsec.state.account import RESERVED_BYTE, Spread
 from quarkparsec.state.entry import Entry
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
@@ -45,8 +47,8 @@ BATCH_MIN: Final = 4
 Executed = tuple[Done, Iterable[bytes]]
 """A transaction's outcome, and recipient ‖ slot for each word that it has changed."""
 
-_Checked = tuple[Transaction, int, int, int, bool]
-"""A transaction, its gas price, intrinsic gas and floor, and whether it is a call."""
+_Checked = tuple[Transaction, GasTerms, bool]
+"""A transaction, what it has to pay, and whether it is a call."""
 
 
 class BatchAborts:
@@ -75,15 +77,13 @@ class Batches:
     form a batch, and `run` executes it."""
 
     def __init__(self, state: WorkingState, block: BlockContext) -> None:
-        permissions = block.permissions
         self.are_possible: Final = (
-            block.any_key and block.checks_places and not permissions.role_lists
+            block.any_key and block.checks_places and not block.permissions.role_lists
         )
         """Whether the block's rules allow batches at all."""
         self._state: Final = state
         self.block: Final = block
         self._special: Final = special_targets(block)
-        self._checks_senders: Final = bool(permissions.senders or permissions.denied_senders)
         self._codes: Final[dict[Recipient, bytes]] = {}
         """The cached codes of the contracts that batches may call. A contract that outlasts a transaction never
         changes its code."""
@@ -109,31 +109,24 @@ class Batches:
         `is_call` admits only calls (True), only payments (False), or both (None). A call's `frame_key` must be the
         shard key of its contract.
         """
-        block, to, limit = self.block, transaction.to, transaction.gas_limit
+        sender, to, limit = transaction.sender, transaction.to, transaction.gas_limit
         if (
-            limit > self._gas_left
-            or to in self._special
+            to in self._special
             or transaction.access_list
             or transaction.authorizations
             or transaction.from_key is not None
             or transaction.to_key is not None
-            or transaction.max_fee_per_gas < block.base_fee
-            or (self._checks_senders and not block.permissions.may_send(transaction.sender))
         ):
             return False
-        known = self._senders.get(transaction.sender) or self._nonce_and_balance(
-            transaction.sender
-        )
-        money = known[1] - limit * transaction.max_fee_per_gas - transaction.value
-        intrinsic, floor = intrinsic_and_floor_gas(transaction, block.fork)
-        if transaction.nonce != known[0] or money < 0 or limit < intrinsic or limit < floor:
+        if (known := self._senders.get(sender) or self._nonce_and_balance(sender)) is None:
+            return False
+        try:
+            terms = check(self._state, transaction, self.block, self._gas_left, known)
+        except Rejected:
             return False
         if to is None or (target := self._resident(to)) is None:
             return False
-        runs_code, price = (
-            target.code_hash != EMPTY_HASH,
-            effective_gas_price(transaction, block.base_fee),
-        )
+        runs_code = target.code_hash != EMPTY_HASH
         if is_call not in (None, runs_code):
             return False
         if runs_code:
@@ -142,9 +135,10 @@ class Batches:
                 return False
             if self._aborts.excludes(transaction):
                 return False
-            self._calls.append((transaction, limit - intrinsic, price, code))
-        self._checked.append((transaction, price, intrinsic, floor, runs_code))
-        self._senders[transaction.sender] = known[0] + 1, money
+            self._calls.append((transaction, limit - terms.intrinsic_gas, terms.gas_price, code))
+        self._checked.append((transaction, terms, runs_code))
+        (nonce, balance), cost = known, limit * transaction.max_fee_per_gas + transaction.value
+        self._senders[sender] = nonce + 1, balance - cost
         self._gas_left -= limit
         return True
 
@@ -166,12 +160,11 @@ class Batches:
                 len(results), calls[len(results)][0] if calls[len(results) :] else None
             )
         executed, words, next_result = list[Executed](), dict[bytes, bytes](), iter(results)
-        burned = block.burned_per_gas
-        for transaction, price, intrinsic, floor, is_call in self._checked:
-            sender = transaction.sender
+        for transaction, terms, is_call in self._checked:
+            sender, price = transaction.sender, terms.gas_price
             if not is_call:
-                gas = Gas(max(intrinsic, floor))
-                done = Done(SUCCESS, gas, Wei(gas * (price - burned)), (), b"", None, None)
+                gas = max(terms.intrinsic_gas, terms.floor_gas)
+                done = Done(SUCCESS, gas, Wei(gas * terms.tip), (), b"", None, None)
                 journal.pay(
                     sender,
                     gas * price + transaction.value,
@@ -182,7 +175,7 @@ class Batches:
                 continue
             if (result := next(next_result, None)) is None:
                 break
-            done = done_of(result, transaction, floor, price - burned)
+            done = done_of(result, transaction, terms)
             journal.pay(sender, done.gas_used * price, sender, 0)
             words.update(result.changed)
             if result.accessed and note_accesses:
@@ -208,12 +201,10 @@ class Batches:
             return shard.entries.get(recipient)
         return entry
 
-    def _nonce_and_balance(self, sender: Recipient) -> tuple[int, int]:
-        """Return the nonce and balance of `sender` if it lives in this shard and has no code. Otherwise return the
-        nonce -1, which no transaction has."""
+    def _nonce_and_balance(self, sender: Recipient) -> tuple[int, int] | None:
+        """Return the nonce and balance of `sender` if it lives in this shard and has no code; else None."""
         entry = self._resident(sender)
-        is_user = entry is not None and entry.code_hash == EMPTY_HASH
-        return (entry.nonce, entry.balance) if entry and is_user else (-1, 0)
+        return (entry.nonce, entry.balance) if entry and entry.code_hash == EMPTY_HASH else None
 
     def _ordinary_code(self, contract: Entry) -> bytes:
         """Return and cache the code of `contract` if a batch may call it: it is EVM code, and its storage isn't
@@ -241,15 +232,13 @@ def special_targets(block: BlockContext) -> frozenset[Recipient | None]:
     )
 
 
-def done_of(result: BatchResult, call: Transaction, floor_gas: int, tip: int) -> Done:
-    """Return the outcome of `call` from its `result` in a batch. `tip` is what the coinbase gets per gas."""
-    gas = gas_after_refund(call.gas_limit - result.gas_left, result.refund, floor_gas)
+def done_of(result: BatchResult, call: Transaction, terms: GasTerms) -> Done:
+    """Return the outcome of `call` from its `result` in a batch, and the `terms` of its gas."""
+    gas = gas_after_refund(call.gas_limit - result.gas_left, result.refund, terms.floor_gas)
     callees = tuple(sorted(result.callees)) if len(result.callees) > 1 else result.callees
     error = result.error
-    status = SUCCESS if error is None else FAILURE
-    return Done(
-        status, gas, Wei(gas * tip), result.logs, result.output, None, error, Gas(0), (), callees
-    )
+    status, tip = SUCCESS if error is None else FAILURE, Wei(gas * terms.tip)
+    return Done(status, gas, tip, result.logs, result.output, None, error, Gas(0), (), callees)
 
 
 def _function_of(call: Transaction) -> bytes:

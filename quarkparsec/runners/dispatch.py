@@ -9,8 +9,6 @@ half a second.
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import cache
-from types import SimpleNamespace
-from typing import cast
 
 from quarkparsec.chain.transaction import Transaction
 from quarkparsec.errors import Rejected
@@ -109,17 +107,6 @@ def execute_ticketed(
         return load_evm()(state.journal, transaction, block, terms, trial)
     finally:
         state.borrowed.end_loan()
-
-
-def check_on_journal(journal: Journal, transaction: Transaction, block: BlockContext) -> GasTerms:
-    """Run `validity.check` with only a `journal`, which suffices for a `transaction` without explicit shard keys.
-    Raises Rejected, KeysNeeded."""
-    return check(
-        cast("WorkingState", SimpleNamespace(journal=journal)),
-        transaction,
-        block,
-        transaction.gas_limit,
-    )
 
 
 def _not_run(obstacle: Rejected | KeysNeeded) -> Failed | NeedKeys:

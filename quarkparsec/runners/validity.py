@@ -5,6 +5,9 @@ cap ≥ tip. The other rules are here, in geth's order and with its messages: no
 block, permissions, the size of init code, intrinsic gas, and the floor of EIP-7623. After that, a transaction can
 only fail inside its frames, and then it pays for them.
 
+Every path that applies a transaction calls `check`, and has no rule of its own: `dispatch`, `batch` and
+`patterns.word_runner`. So a new rule belongs there, or in `gas_terms` if it needs no state.
+
 *Shard keys.* A shard has one entry per recipient, with one shard key. A transaction that is signed for an explicit
 key can only spend an account with that key. If the entry has another one, its balance counts as 0. Such a
 transaction also can't pay an address whose entry has another key here, or would get its home key. Contracts with
@@ -58,13 +61,21 @@ class GasTerms(Struct, frozen=True, gc=False):
 
 
 def check(
-    state: WorkingState, transaction: Transaction, block: BlockContext, gas_left: int
+    state: WorkingState,
+    transaction: Transaction,
+    block: BlockContext,
+    gas_left: int,
+    nonce_and_balance: tuple[int, int] | None = None,
 ) -> GasTerms:
     """Validate `transaction` against `state` and `block`, which has `gas_left`, and return what it has to pay. The
-    journal's transaction must have begun. Raises Rejected and KeysNeeded."""
+    journal's transaction must have begun. Raises Rejected and KeysNeeded.
+
+    `nonce_and_balance` replace the sender's, for a batch whose earlier transactions aren't in `state` yet.
+    """
     sender = state.journal.entry(transaction.sender)
-    if transaction.nonce != sender.nonce:
-        check_nonce(transaction, sender.nonce)
+    nonce, balance = nonce_and_balance or (sender.nonce, sender.balance)
+    if transaction.nonce != nonce:
+        check_nonce(transaction, nonce)
     if sender.code_hash != EMPTY_HASH and impersonated_in(transaction.raw) != transaction.sender:
         _check_sender_code(state.journal, sender, block)
     if transaction.max_fee_per_gas < block.base_fee:
@@ -73,8 +84,8 @@ def check(
     # Even if it costs nothing, because the nonce belongs to another account.
     if transaction.from_key is not None and not is_named_account(sender, transaction.from_key):
         raise insufficient_funds(sender, 0, transaction.from_key, cost)
-    if sender.balance < cost:
-        raise insufficient_funds(sender, sender.balance, transaction.from_key, cost)
+    if balance < cost:
+        raise insufficient_funds(sender, balance, transaction.from_key, cost)
     if transaction.to_key is not None:
         check_target(state, transaction, block.fork)
     if transaction.gas_limit > gas_left:

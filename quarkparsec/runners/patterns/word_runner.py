@@ -2,7 +2,8 @@
 
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
-from typing import Final
+from types import SimpleNamespace
+from typing import Final, cast
 
 from msgspec import Struct
 
@@ -15,11 +16,12 @@ from quarkparsec.runners.batch import BATCH_GAS_MAX, BatchAborts, done_of, speci
 from quarkparsec.runners.block_context import BlockContext
 from quarkparsec.runners.outcome import Done
 from quarkparsec.runners.trial import FIRST_TRIAL, Trial
-from quarkparsec.runners.validity import GasTerms, gas_terms
+from quarkparsec.runners.validity import GasTerms, check
 from quarkparsec.state.account import RESERVED_BYTE
 from quarkparsec.state.history_contract import HISTORY_ADDRESS
 from quarkparsec.state.missing import KeysNeeded
 from quarkparsec.state.word_table import EXISTS, MASKS, NONCE, WordJournal, WordTable
+from quarkparsec.state.working_state import WorkingState
 from quarkparsec.types import RECIPIENT_BYTES, WORD_MAX, Recipient, Slot
 
 
@@ -40,6 +42,8 @@ class WordRunner:
     def __init__(self, table: WordTable, block: BlockContext) -> None:
         self.table: Final = table
         self.journal: Final = WordJournal(table)
+        self._state: Final = cast("WorkingState", SimpleNamespace(journal=self.journal))
+        """All that `check` needs of a state for a call without explicit shard keys."""
         self._block: Final = block
         self._special: Final = special_targets(block)
         self._always_warm: Final = frozenset([block.coinbase, *PRECOMPILES[block.fork]])
@@ -57,7 +61,7 @@ class WordRunner:
         journal.overwritten.clear()
         journal.begin_transaction(journal.frame_key)
         try:
-            terms = dispatch.check_on_journal(journal, call, block)
+            terms = check(self._state, call, block, call.gas_limit)
             read.discard(call.sender)
             is_ordinary = trial is FIRST_TRIAL and call.gas_limit <= BATCH_GAS_MAX
             if is_ordinary and (code := self._ordinary_code(call)):
@@ -91,7 +95,7 @@ class WordRunner:
         """Run the first of `calls` as one batch, each on the words that the earlier ones leave, and return their
         runs. The table keeps its words, and the senders' nonces and balances aren't checked.
 
-        The batch ends before the first call that needs more than a batch supports.
+        The batch ends before the first call that is otherwise invalid, or needs more than a batch supports.
         """
         table, block, gas, batch = self.table, self._block, BATCH_GAS_MAX, []
         if block.permissions.sender_roles or block.permissions.deployer_roles:
@@ -100,12 +104,12 @@ class WordRunner:
         self.journal.begin_transaction(self.journal.frame_key)
         with suppress(Rejected):
             for call in calls:
-                gas -= call.gas_limit
-                can_pay = call.max_fee_per_gas >= block.base_fee
-                is_usual = can_pay and not table.look_up(call.sender)
-                if gas < 0 or not (is_usual and (code := self._ordinary_code(call))):
+                if table.look_up(call.sender) or not (code := self._ordinary_code(call)):
                     break
-                batch.append((call, gas_terms(call, block), code))
+                terms = check(self._state, call, block, gas, (call.nonce, WORD_MAX))
+                batch.append((call, terms, code))
+                gas -= call.gas_limit
+        table.entries.clear()  # the checks' reads aren't those of the runs
         table.read.clear()
         runs = self._run_batch(batch) if batch else []
         for (call, _, _), run in reversed([*zip(batch, runs, strict=False)]):
@@ -146,7 +150,7 @@ class WordRunner:
         shared += [recipient for recipient in table.entries if self._evm_code(recipient)]
         runs = []
         for (call, terms, _), result in zip(batch, results, strict=False):
-            done = done_of(result, call, terms.floor_gas, terms.tip)
+            done = done_of(result, call, terms)
             read = result.accessed + shared
             if call.sender in table.read:
                 read.append(call.sender)
