@@ -7,7 +7,8 @@
     │   ├── Incompatible     another release wrote this data: it isn't damaged, and must be left alone
     │   ├── NeedsMoreGas     a call runs out of gas with the highest limit that it may have
     │   ├── WouldFail        a development chain was told to take a transaction only if it succeeds
-    │   └── TooManyResults   a search found more than one answer may hold
+    │   ├── TooManyResults   a search found more than one answer may hold
+    │   └── NAMED_REFUSALS   those on which a command acts; they keep their class on the way to it
     ├── Unavailable          not now: a shard is unreachable, a queue is full, a deadline has passed; a retry may help
     │   ├── PrunedHistory    a state so old is no longer kept, and won't come back
     │   ├── DiskFault        the disk takes no writes; work resumes when it does
@@ -67,6 +68,45 @@ class WouldFail(Rejected):
 
 class TooManyResults(Rejected):
     """A search found more than a single answer may hold."""
+
+
+class KeyMissing(Rejected):
+    """The leading master lacks a private key that it is asked to use."""
+
+
+class CatchingUp(Rejected):
+    """A follower must first reach the head of its sources."""
+
+
+class UnknownSigner(Rejected):
+    """A signature isn't a member's, or it is of another text."""
+
+
+class ProducerReachable(Rejected):
+    """A source still reports a route to the producer. Such a route outlasts a lost producer by some seconds."""
+
+
+class TransactionGasOutOfRange(Rejected):
+    """After a change of rules, `transaction_gas_limit` wouldn't suit `gas_limit` or the fork."""
+
+
+class UnknownField(Rejected):
+    """A change of rules has a field that the gateway's release doesn't know."""
+
+
+NAMED_REFUSALS: Final[dict[str, type[Rejected]]] = {
+    kind.__name__: kind
+    for kind in (
+        KeyMissing,
+        CatchingUp,
+        UnknownSigner,
+        ProducerReachable,
+        TransactionGasOutOfRange,
+        UnknownField,
+    )
+}
+"""The refusals on which commands act. A name travels between processes, and is the `reason` in the data of a JSON-RPC
+error. So it must never change."""
 
 
 class Unavailable(QuarkparsecError):

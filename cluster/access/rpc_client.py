@@ -21,6 +21,7 @@ import aiohttp
 import msgspec
 
 from cluster.access.certificates import default_ssl_for
+from cluster.access.refusals import refusal_kind
 from quarkparsec.codec.json_text import (
     USUAL_LIMITS,
     JsonLimits,
@@ -118,8 +119,8 @@ def _trust(fragment: str) -> aiohttp.Fingerprint | bool:
 class RpcClient:
     """A JSON-RPC client for one server, with optional fallback URLs.
 
-    An error response raises Rejected with the server's message. Unavailable is raised if there is no response, or if
-    the server reports a temporary failure.
+    An error response raises Rejected, or its subclass from `refusals`, with the server's message. Unavailable is
+    raised if there is no response, or if the server reports a temporary failure.
     """
 
     def __init__(
@@ -247,11 +248,11 @@ def _result(answer: dict[str, Any], url: str) -> Any:
     """Return the result in `answer`, or raise its error with the secrets of `url` redacted."""
     error = answer.get("error")
     if error is not None:
-        kind: type[QuarkparsecError] = (
-            Unavailable if error.get("code") == UNAVAILABLE else Rejected
-        )
         message = str(error.get("message", error))
-        if error.get("code") == UNAUTHORIZED:
+        kind: type[QuarkparsecError] = refusal_kind(message, error.get("data"))
+        if error.get("code") == UNAVAILABLE:
+            kind = Unavailable
+        elif error.get("code") == UNAUTHORIZED:
             kind = Unauthorized
             message += f": {error['data']}" if error.get("data") else ""
         raise kind(without_secrets(message, url))

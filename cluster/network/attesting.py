@@ -19,7 +19,7 @@ from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.chain.members.attestations import Attestation, Statement
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.crypto.signatures import sign_text
-from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
+from quarkparsec.errors import CatchingUp, QuarkparsecError, Rejected, Unavailable
 from quarkparsec.network.attestation_exchange import (
     RECALL,
     SHOWN_MAX,
@@ -138,7 +138,8 @@ class Attesting:
         Rejected."""
         held = self._machine.importer.held
         if status.follows and (status.is_syncing or status.trouble) and not held:
-            raise Rejected(
+            kind = Rejected if status.trouble else CatchingUp
+            raise kind(
                 "this cluster may lack blocks that the key has signed: "
                 f"{status.trouble or 'it is catching up'}"
             )

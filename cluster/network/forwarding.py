@@ -11,6 +11,7 @@ from typing import Annotated, Any, Final, Literal, Protocol
 
 import msgspec
 
+from cluster.access.refusals import is_repetition
 from cluster.limits import START_WAIT_MS
 from cluster.network.fetching import Quantity
 from cluster.network.source_client import Reply, SourceClient, printable
@@ -35,9 +36,6 @@ FORWARDED_MAX: Final = 500
 
 SOURCE_WAIT_MS: Final = 2_000
 """How long a transaction waits for a route to the producer. During a handover, it waits up to START_WAIT_MS."""
-
-_REPEATED: Final = ("already known", "nonce too low")
-"""How a node refuses a transaction that it has accepted before."""
 
 _POLL_S: Final = 0.02
 _STAGES: Final = {stage.name.lower(): stage for stage in Stage}
@@ -198,7 +196,7 @@ class Forwarder:
 
         outcomes = list(map(_outcome, raws, await self._ask_nearest(attempt), strict=False))
         for position, outcome in enumerate(outcomes if len(heads) > 1 else ()):
-            if isinstance(outcome, RpcError) and str(outcome).startswith(_REPEATED):
+            if isinstance(outcome, RpcError) and is_repetition(outcome.message):
                 transaction_hash = keccak(raws[position])
                 found = await self.status(transaction_hash)
                 if found and may_be_from_request(found.stage, found.epoch, heads[0]):

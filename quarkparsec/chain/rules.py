@@ -55,7 +55,7 @@ from quarkparsec.chain.rule_values import (
     split_named,
 )
 from quarkparsec.codec import rlp
-from quarkparsec.errors import InvalidInput, Rejected, UnknownRules
+from quarkparsec.errors import InvalidInput, Rejected, TransactionGasOutOfRange, UnknownRules
 from quarkparsec.limits import BLOCK_GAS_MAX, CODE_BYTES_MAX
 from quarkparsec.primitives.named_only import NamedOnly
 from quarkparsec.types import Epoch, Gas, Recipient
@@ -260,15 +260,7 @@ class ChainRules(NamedOnly, _RulesTuple):
 
     def fault_of_gas_limits(self) -> str:
         """Return why the two gas limits are invalid, or "" if they are valid."""
-        features = FEATURES[self.fork]
-        if not TRANSACTION_GAS_MIN <= self.transaction_gas_limit <= self.gas_limit:
-            return f"transaction_gas_limit must be between {TRANSACTION_GAS_MIN} and gas_limit"
-        if self.gas_limit > (most := features.block_gas_max):
-            why = f" under {self.fork} (EIP-7934)" if most < BLOCK_GAS_MAX else ""
-            return f"gas_limit must be at most {most}{why}"
-        if self.transaction_gas_limit > (most := features.transaction_gas_max):
-            return f"transaction_gas_limit must be at most {most} under {self.fork} (EIP-7825)"
-        return ""
+        return str(_find_gas_limits_error(self) or "")
 
     def _find_permissions_error(self) -> str | None:
         if not CODE_BYTES_MAX <= self.code_size_limit <= CODE_SIZE_LIMIT_MAX:
@@ -596,13 +588,29 @@ def check_change(rules: ChainRules, change: RuleChange) -> None:
         )
     if reason := _find_governance_error(rules, change):
         raise Rejected(reason)
-    if reason := after.fault_of_gas_limits():
-        raise Rejected(
-            f"{reason}, but block {change.block} would have gas_limit {after.gas_limit} "
+    if error := _find_gas_limits_error(after):
+        raise type(error)(
+            f"{error}, but block {change.block} would have gas_limit {after.gas_limit} "
             f"and transaction_gas_limit {after.transaction_gas_limit}"
         )
     if reason := after.fault():
         raise Rejected(reason)
+
+
+def _find_gas_limits_error(rules: ChainRules) -> Rejected | None:
+    features, fork = FEATURES[rules.fork], rules.fork
+    if not TRANSACTION_GAS_MIN <= rules.transaction_gas_limit <= rules.gas_limit:
+        return TransactionGasOutOfRange(
+            f"transaction_gas_limit must be between {TRANSACTION_GAS_MIN} and gas_limit"
+        )
+    if rules.gas_limit > (most := features.block_gas_max):
+        why = f" under {fork} (EIP-7934)" if most < BLOCK_GAS_MAX else ""
+        return Rejected(f"gas_limit must be at most {most}{why}")
+    if rules.transaction_gas_limit > (most := features.transaction_gas_max):
+        return TransactionGasOutOfRange(
+            f"transaction_gas_limit must be at most {most} under {fork} (EIP-7825)"
+        )
+    return None
 
 
 def _find_governance_error(rules: ChainRules, change: RuleChange) -> str | None:

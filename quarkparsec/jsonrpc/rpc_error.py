@@ -12,7 +12,8 @@ Libraries check codes or messages, so both are geth's wherever geth has the same
                                                            5   waits for a nonce or money; data is the hash
                                                         4444   pruned history; data is the first kept block
 
-eth_simulateV1 has codes of its own, from -38010 to -38026 (shard/calls/simulation.py).
+eth_simulateV1 has codes of its own, from -38010 to -38026 (shard/calls/simulation.py). A refusal on which commands
+act has the data {"reason": its name in `errors.NAMED_REFUSALS`}.
 """
 
 from typing import Final
@@ -20,6 +21,7 @@ from typing import Final
 from quarkparsec.codec.quantities import data, quantity
 from quarkparsec.codec.revert_reason import encode_reason, reason_of
 from quarkparsec.errors import (
+    NAMED_REFUSALS,
     InvalidInput,
     PrunedHistory,
     QuarkparsecError,
@@ -114,8 +116,14 @@ def as_rpc_error(error: QuarkparsecError, first_kept: int = 0) -> RpcError | Non
     if isinstance(error, Unavailable):
         return RpcError(UNAVAILABLE, str(error))
     if isinstance(error, (Rejected, InvalidInput)):
-        return RpcError(SERVER_ERROR, str(error))
+        return RpcError(SERVER_ERROR, str(error), reason_data(error))
     return None
+
+
+def reason_data(error: QuarkparsecError) -> dict[str, str | int] | None:
+    """Return the data that names the reason of `error`; None unless it is among the `NAMED_REFUSALS`."""
+    name = type(error).__name__
+    return {"reason": name} if name in NAMED_REFUSALS else None
 
 
 def revert_message(returned: bytes, elsewhere: ContractElsewhere | None = None) -> str:

@@ -17,6 +17,7 @@ import msgspec
 
 from quarkparsec.errors import (
     MALFORMED,
+    NAMED_REFUSALS,
     Corrupt,
     Elsewhere,
     InvalidInput,
@@ -133,7 +134,7 @@ _KINDS: Final[dict[str, type[QuarkparsecError]]] = {
 }
 """The errors that keep their class on the way. Any other error is sent as its first base class in this table."""
 
-_SUBKINDS: Final = {NeedsMoreGas.__name__: NeedsMoreGas}
+_SUBKINDS: Final = {NeedsMoreGas.__name__: NeedsMoreGas} | NAMED_REFUSALS
 """Errors that keep their class, too. New ones belong here, because earlier releases refuse an unknown kind."""
 
 

@@ -24,7 +24,7 @@ from cluster.network.keys import (
 )
 from cluster.network.remote_signer import RemoteKey, SignerSettings
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import CatchingUp, KeyMissing, Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from quarkparsec.network.urls import check_url
 from quarkparsec.types import Recipient
@@ -188,11 +188,11 @@ def _start_attesting(
     for attempts_left in reversed(range(BEGIN_ATTEMPTS_MAX)):
         try:
             ask_admin(data_dir, "admin_beginAttesting", data(address), *filter(None, [accepted]))
-        except Rejected as error:
-            if "lacks the key" in str(error):
-                rollback.commit()  # another host's master leads, and needs its own copy
-                raise Rejected(f"this host has the key now, but {error}") from error
-            if not (attempts_left and "is catching up" in str(error)):
+        except KeyMissing as error:
+            rollback.commit()  # another host's master leads, and needs its own copy
+            raise Rejected(f"this host has the key now, but {error}") from error
+        except CatchingUp:
+            if not attempts_left:
                 raise
             _wait_until_caught_up(data_dir, accepted)
         else:

@@ -50,7 +50,13 @@ from quarkparsec.chain.rule_values import REFILL_BITS, TRANSACTION_GAS_MIN
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.checksum import with_checksum
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import (
+    Rejected,
+    TransactionGasOutOfRange,
+    Unavailable,
+    UnknownField,
+    UnknownSigner,
+)
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, ChangedRules
 from quarkparsec.jsonrpc.views.rules import values_view
 from quarkparsec.types import Recipient
@@ -308,8 +314,8 @@ def _submit_proposal(
     try:
         if signatures:
             _call_admin(data_dir, "admin_changeRules", request | {"dryRun": True})
-    except Rejected as error:
-        may_read = "another text" in str(error) and path.is_file()  # a pipe can't be read again
+    except UnknownSigner as error:
+        may_read = path.is_file()  # a pipe can't be read again
         if not (may_read and b"\r" in bounded.read_file(path, bounded.PROPOSAL)):
             raise
         raise Rejected(
@@ -450,13 +456,13 @@ def _preview(
         plan = ChangedRules.read(
             _call_admin(data_dir, "admin_changeRules", {**change, "dryRun": True})
         )
-    except Rejected as error:
-        if "transaction_gas_limit must be" in str(error) and not change["transactionGasLimit"]:
-            if (change["gasLimit"] or TRANSACTION_GAS_MIN) < TRANSACTION_GAS_MIN:
-                raise Rejected(f"--gas-limit must be at least {TRANSACTION_GAS_MIN}") from error
-            raise Rejected(f"{error}; lower that too, with --transaction-gas-limit") from error
-        if "unknown field" not in str(error):
+    except TransactionGasOutOfRange as error:
+        if change["transactionGasLimit"]:
             raise
+        if (change["gasLimit"] or TRANSACTION_GAS_MIN) < TRANSACTION_GAS_MIN:
+            raise Rejected(f"--gas-limit must be at least {TRANSACTION_GAS_MIN}") from error
+        raise Rejected(f"{error}; lower that too, with --transaction-gas-limit") from error
+    except UnknownField as error:
         raise Rejected(
             f"rules can change once every process runs release {RELEASE} or a later one, "
             "but the gateway is older; `quarkparsec status` shows who runs which"

@@ -25,12 +25,11 @@ from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data, parse_data
 from quarkparsec.codec.times import time_text
 from quarkparsec.crypto.signatures import sign_text
-from quarkparsec.errors import Rejected, Unavailable
+from quarkparsec.errors import ProducerReachable, Rejected, Unavailable, UnknownSigner
 from quarkparsec.jsonrpc.answers.admin import ChangedRules
 from quarkparsec.jsonrpc.answers.cluster import ClusterState, Network
 from quarkparsec.network.sources import ROUTE_EXPIRY_MS
 from quarkparsec.network.urls import check_url, shown_url
-from quarkparsec.root.signers.role import INDIRECT_PRODUCER
 
 TAKEOVER_WAIT_S: Final = 30.0
 """How long the command waits for the follower to produce."""
@@ -179,9 +178,7 @@ def _dry_run_handover(data_dir: Path, params: tuple[object, ...]) -> ChangedRule
     """Call `admin_handOver` with the `params` of a dry run, and return its answer. Raises Rejected."""
     try:
         return ChangedRules.read(ask_admin(data_dir, "admin_handOver", *params))
-    except Rejected as error:
-        if "another text" not in str(error):
-            raise
+    except UnknownSigner as error:
         raise Rejected(
             f"{error}. Name the same --at-block and --expires as the proposal, with its date instead of a duration"
         ) from error
@@ -265,14 +262,12 @@ def _call_appoint(data_dir: Path, *params: object) -> Any:
     while True:
         try:
             return ask_admin(data_dir, "admin_appoint", *params)
-        except Rejected as error:
-            if "another text" in str(error):
-                raise Rejected(
-                    f"{error}. The message names this cluster's last block; --appoint alone prints the present one"
-                ) from error
-            if INDIRECT_PRODUCER not in str(error) or (
-                deadline_s and time.monotonic() > deadline_s
-            ):
+        except UnknownSigner as error:
+            raise Rejected(
+                f"{error}. The message names this cluster's last block; --appoint alone prints the present one"
+            ) from error
+        except ProducerReachable:
+            if deadline_s and time.monotonic() > deadline_s:
                 raise
         if deadline_s is None:
             deadline_s = time.monotonic() + ROUTE_EXPIRY_MS / 1000

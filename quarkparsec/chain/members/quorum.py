@@ -10,7 +10,7 @@ from typing import Final, NamedTuple
 from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.signatures import signer_of_text
-from quarkparsec.errors import InvalidInput, Rejected
+from quarkparsec.errors import InvalidInput, Rejected, UnknownSigner
 from quarkparsec.primitives.named_only import NamedOnly
 from quarkparsec.types import Epoch, Recipient
 
@@ -138,7 +138,7 @@ class Quorum(NamedTuple):
             except InvalidInput as error:
                 raise Rejected(f"signature {position}: {error}") from error
             if (member := holders.get(signer)) is None:
-                raise Rejected(
+                raise UnknownSigner(
                     f"signature {position} is no member's: it is by {data(first)}, or it is of another text"
                 )
             expected = member.approver if is_approval and member.approver else member.address

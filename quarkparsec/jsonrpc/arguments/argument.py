@@ -8,8 +8,8 @@ from collections.abc import Callable, Mapping, Sequence
 from itertools import zip_longest
 from typing import Any, Final, NamedTuple
 
-from quarkparsec.errors import InvalidInput
-from quarkparsec.jsonrpc.rpc_error import invalid_params
+from quarkparsec.errors import InvalidInput, UnknownField
+from quarkparsec.jsonrpc.rpc_error import INVALID_PARAMS, RpcError, invalid_params, reason_data
 
 REQUIRED: Final = object()
 """The sentinel in `Argument.default` of an argument that has no default."""
@@ -42,8 +42,9 @@ def read_arguments(arguments: Sequence[Argument], params: object) -> list[Any]:
             raise invalid_params(f"missing value for required argument {len(values)}")
         try:
             values.append(argument.default if value is None else argument.parse(value))
-        except InvalidInput as error:
-            raise invalid_params(f"invalid argument {len(values)}: {error}") from None
+        except (InvalidInput, UnknownField) as error:
+            message = f"invalid argument {len(values)}: {error}"
+            raise RpcError(INVALID_PARAMS, message, reason_data(error)) from None
     return values
 
 

@@ -9,7 +9,7 @@ from quarkparsec.chain.rule_values import REFILL_BITS
 from quarkparsec.chain.rules import ALLOWED_MAX, AllowList, RuleChange
 from quarkparsec.codec.times import TIME_MAX_S
 from quarkparsec.crypto.signatures import SIGNATURE_BYTES, with_usual_parity
-from quarkparsec.errors import InvalidInput
+from quarkparsec.errors import InvalidInput, UnknownField
 from quarkparsec.jsonrpc.arguments.argument import as_object, optional
 from quarkparsec.jsonrpc.arguments.network import parse_short_bytes
 from quarkparsec.jsonrpc.arguments.scalars import (
@@ -60,7 +60,7 @@ def parse_rule_change(value: object) -> WantedChange:
     """Read new values for some rules, and the block from which they hold."""
     fields = as_object(value)
     if unknown := sorted(fields.keys() - set(_FIELDS)):
-        raise InvalidInput(f"unknown field {unknown[0][:64]!r}; there are {', '.join(_FIELDS)}")
+        raise UnknownField(f"unknown field {unknown[0][:64]!r}; there are {', '.join(_FIELDS)}")
     change = RuleChange(
         optional(fields, "atBlock", _parse_block, 0),
         optional(fields, "fork", _parse_fork),

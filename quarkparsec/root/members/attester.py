@@ -23,7 +23,7 @@ from quarkparsec.chain.members.proposals import approved_in
 from quarkparsec.chain.rules import RuleChange
 from quarkparsec.codec.quantities import data
 from quarkparsec.codec.times import time_text
-from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.errors import Corrupt, KeyMissing, Rejected, malformed_as
 from quarkparsec.primitives.effects import Effects
 from quarkparsec.primitives.store import Reader
 from quarkparsec.root.members.certificates import Certificates
@@ -146,7 +146,7 @@ class Attester:
         `held`: the block whose import waits for such an acceptance, if any.
         """
         if address not in self.keys:
-            raise Rejected(
+            raise KeyMissing(
                 f"the leading master lacks the key of {data(address)}; add it on every master's host"
             )
         if conflict := self._conflict(address):

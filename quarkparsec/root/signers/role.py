@@ -38,7 +38,7 @@ from quarkparsec.chain.signed import (
 )
 from quarkparsec.codec.json_text import read_typed_json
 from quarkparsec.codec.quantities import data
-from quarkparsec.errors import Corrupt, Rejected, malformed_as
+from quarkparsec.errors import Corrupt, KeyMissing, ProducerReachable, Rejected, malformed_as
 from quarkparsec.limits import RANGE_UNSIGNED_MAX
 from quarkparsec.primitives.effects import Effects
 from quarkparsec.primitives.store import MemoryStore, Reader, WriteBatch
@@ -58,9 +58,6 @@ Keys = Mapping[Recipient, Key]
 """The keys of a cluster, by their addresses."""
 
 RESUME: Final = "`quarkparsec handover --resume`"
-
-INDIRECT_PRODUCER: Final = "a source of this cluster still reports a route to the producer"
-"""The beginning of a refusal to appoint. Such a route outlasts a lost producer by some seconds."""
 
 
 class NetworkSettings(NamedTuple):
@@ -404,7 +401,7 @@ class Role:
     def check_has_key(self, producer: Recipient | None) -> None:
         """Raise Rejected if a change of rules names a producer whose blocks this cluster couldn't sign."""
         if producer is not None and producer not in self.keys:
-            raise Rejected(
+            raise KeyMissing(
                 f"the leading master lacks the key of {data(producer)}; put it into producer.key on "
                 "every master's host, or let `quarkparsec handover` give the chain to another cluster"
             )
@@ -505,9 +502,9 @@ class Role:
                 f"and that cluster's URL, or appoint that cluster instead, {advice}"
             )
         if any(source.hops is not None for source in sources):
-            raise Rejected(
-                f"{INDIRECT_PRODUCER}, which may be giving receipts. Stop it first, or run "
-                f"`quarkparsec handover URL` there, which loses none; {advice}"
+            raise ProducerReachable(
+                "a source of this cluster still reports a route to the producer, which may be giving receipts. "
+                f"Stop it first, or run `quarkparsec handover URL` there, which loses none; {advice}"
             )
 
     def appoint(self, head: RootBlock, signature: bytes, quorum: Quorum | None = None) -> None:

@@ -7,7 +7,7 @@ import pytest
 from click.testing import CliRunner
 
 from cluster.commands.members import add_key
-from quarkparsec.errors import Rejected
+from quarkparsec.errors import CatchingUp
 from quarkparsec.jsonrpc.answers.admin import AdminStatus
 from tests.jsonrpc.answers.samples import whole
 
@@ -20,7 +20,7 @@ def add_key_to(lags, tmp_path, monkeypatch):
     def ask_admin(_, method, *__):
         clock.now_s, lag = clock.now_s + 5, next(lags)
         if method == "admin_beginAttesting" and lag:
-            raise Rejected(
+            raise CatchingUp(
                 "this cluster may lack blocks that the key has signed: it is catching up"
             )
         network = {"role": "follower", "syncing": bool(lag), "trouble": None, "lag": hex(lag)}
