@@ -8,6 +8,7 @@ from collections.abc import Iterable
 import pytest
 
 from quarkparsec.crypto.keccak import EMPTY_HASH, keccak
+from quarkparsec.errors import Corrupt
 from quarkparsec.state.account import RESERVED_BYTE, Account
 from quarkparsec.state.entry import GenesisEntry
 from quarkparsec.state.journal import Journal
@@ -170,6 +171,14 @@ def test_code_is_needed_from_where_its_contract_lives_and_with_it(
 
 
 # --- lending
+
+
+def test_a_missing_code_is_named_with_its_contract_and_shard(
+    working: WorkingState, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(type(working.shard.source), "code", lambda *_: None)
+    with pytest.raises(Corrupt, match=f"contract 0x{CONTRACT.hex()} is missing in shard {HERE}$"):
+        working.journal.code(CONTRACT)
 
 
 def test_a_copy_has_the_account_and_what_was_asked_for(shards: Shards) -> None:

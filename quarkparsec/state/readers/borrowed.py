@@ -280,7 +280,10 @@ class BorrowedReader:
         recipient = contract.recipient
         is_guessed = recipient in self._placeholder_accounts
         if recipient in self.entries and not (is_guessed or recipient in self._copies):
-            raise Corrupt(f"the code {contract.code_hash.hex()} is missing")
+            raise Corrupt(
+                f"the code {contract.code_hash.hex()} of the contract 0x{recipient.hex()} "
+                f"is missing in shard {self._shard.shard_id}"
+            )
         if self._lender is not None and not is_guessed:
             self._borrow_from_lender(recipient, contract.shard_key)
             self._add_lent_code(self._lender.code(recipient))

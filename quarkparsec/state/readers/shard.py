@@ -35,6 +35,7 @@ class ShardReader:
     def __init__(self, source: StateSource, place: Place) -> None:
         self.source: Final = source
         self.owns: Final = place.owns
+        self.shard_id: Final = place.shard_id
         self.shard_count: Final = place.shard_count
         self.entries: Final[dict[Recipient, Entry]] = {}
         """The entries that transactions see: the loaded accounts that live here, and borrowed ones until
