@@ -221,15 +221,16 @@ class ChainClock:
         master, then the wall clock without its unconfirmed jump, then the wall clock itself. Return None if none of
         them is plausible for the head's timestamp."""
         stored, head = self._stored, self._head_ms - monotonic_ms
+        # `head` is the offset at which it would now be the head's time. The head may be ahead of a sound clock, but
+        # only by the drift, and by a lead that an operator has accepted.
         earliest = head - DRIFT_MS_MAX - (stored.lead_ms if stored.is_lead_confirmed else 0)
         if inherited is not None and inherited >= earliest:
             return inherited
-        # If the jump has been reverted meanwhile, `unjumped` lies before the head by about the jump.
+        # If the wall clock still has its jump, `unjumped` is at the head or after it. If the jump has been reverted
+        # meanwhile, `unjumped` lies before the head by about the jump. Half the jump separates the two cases.
         unjumped = self._wall - stored.jump_ms
-        if (
-            stored.jump_ms
-            and max(earliest, head - stored.jump_ms // 2) <= unjumped <= head + PAUSE_MS_MAX
-        ):
+        has_jump = stored.jump_ms and unjumped >= head - stored.jump_ms // 2
+        if has_jump and earliest <= unjumped <= head + PAUSE_MS_MAX:
             return unjumped
         is_too_late = self._is_dated and self._wall > head + PAUSE_MS_MAX
         return None if self._wall < earliest or is_too_late else self._wall

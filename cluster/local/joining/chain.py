@@ -180,7 +180,10 @@ async def _first_answer(
         except Unavailable as error:
             errors.append(error)
             continue
-        if view.certification or not (needs_producer and view.role == "follower" and view.trouble):
+        # Snap sync needs landmarks that the producer signs, so a follower only relays the request for them. On a
+        # chain with members, it can prove its blocks itself, with their certificates.
+        must_relay = needs_producer and view.role == "follower" and not view.certification
+        if not (must_relay and view.trouble):
             return name, view
         errors.append(Unavailable(f"{name} is a follower, and says: {printable(view.trouble)}"))
     errors.sort(key=lambda error: isinstance(error, _NoSource))

@@ -163,10 +163,11 @@ class TableAudit:
         for key, encoded in self._reader.scan(ACCOUNT, prefix_stop(ACCOUNT)):
             recipient = Recipient(key[len(ACCOUNT) :])
             total += pair_hash(keccak(recipient), encoded)
-            user = plain_user(encoded)
-            if user is not None and owns(user[1]):
-                self._balances += user[0]
-                continue
+            if (user := plain_user(encoded)) is not None:
+                balance, shard_key = user
+                if owns(shard_key):
+                    self._balances += balance
+                    continue
             account = decode_account(encoded)
             self._balances += account.balance if owns(account.shard_key) else 0
             self._check_collected(recipient, account)

@@ -104,8 +104,8 @@ def _from_program(running: Running, value: LuaValue) -> AbiValue:
 
 
 def _item(value: LuaValue) -> Any:
-    """Convert an item of a list. Strings are refused, because a list could repeat one long string, and each item
-    would be a copy.
+    """Convert an item of a list. Lua holds a large number as a string, so a string must be one: `number_of` raises
+    ProgramError for a text. A list could repeat one long text, and each item would be a copy.
     """
     return number_of(value) if type(value) is bytes else value
 

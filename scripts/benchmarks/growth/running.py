@@ -97,9 +97,8 @@ def run_once(setting: Setting) -> Run:
         with running_nodes(setting, genesis, code, network) as nodes:
             producer = nodes.entries[0]
             producer.run(traffic.set_up)
-            if isinstance(
-                producer, LocalCluster
-            ):  # or the load would pay for the set-up's compactions
+            if isinstance(producer, LocalCluster):
+                # Otherwise the load would pay for the set-up's compactions.
                 producer.wait_until_idle(COMPACTING_S_MAX)
             clients.wait_until_ready()
             watcher = Watcher(setting, nodes, clients)
