@@ -45,7 +45,8 @@ def watch_certificate(folder: Path, settings: Tls) -> Watched[ServerContext]:
 def server_context(cert: Path, key: Path) -> ServerContext:
     """Build a server context from the PEM files `cert` and `key`. Raises InvalidInput."""
     chain, private = _read(cert), _read(key)
-    if not 0 < len(_CERTIFICATE.findall(chain)) == chain.count(b"-----BEGIN CERT"):
+    begun, complete = chain.count(b"-----BEGIN CERT"), len(_CERTIFICATE.findall(chain))
+    if not complete or complete != begun:
         raise InvalidInput(f"{cert} holds no complete certificate in PEM")
     if not _KEY.search(private):
         raise InvalidInput(f"{key} holds no complete private key in PEM")

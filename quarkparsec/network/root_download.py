@@ -231,7 +231,8 @@ class RootDownload:
         """
         blocks, first = list(map(RootBlock.decode, page.blocks)), self.place[1]
         numbers = first - 1, *(block.number for block in blocks), page.stop
-        is_next = page.pivot == pivot >= linked and first == page.first < page.stop <= pivot + 1
+        is_asked = page.pivot == pivot and page.first == first
+        is_next = is_asked and pivot >= linked and first < page.stop <= pivot + 1
         if not is_next or any(before >= after for before, after in pairwise(numbers)):
             raise InvalidInput("it sent other landmarks than were asked for")
         batch: WriteBatch = {PLACE_ROW: msgspec.msgpack.encode((pivot, page.stop))}

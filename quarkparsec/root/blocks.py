@@ -118,7 +118,8 @@ def build_root_block(
     fees_pending = parent.fees_pending + sum(summary.tips for summary in reported.values()) - fees
     supply = parent.supply + sum(summary.minted - summary.burned for summary in reported.values())
     invariant(
-        fees_pending >= 0 <= supply, "no fee is credited twice, and no more is burned than exists"
+        fees_pending >= 0 and supply >= 0,
+        "no fee is credited twice, and no more is burned than exists",
     )
     upcoming = still_upcoming(parent) if upcoming is None else upcoming
     money = Wei(fees_pending), Wei(supply)

@@ -189,7 +189,8 @@ class Publisher:
         """
         filter_positions = self._node.filter_positions
         while (
-            filter_positions.find(reported) == reported.epoch >= self._node.last_seen_head().number
+            filter_positions.find(reported) == reported.epoch
+            and reported.epoch >= self._node.last_seen_head().number
         ):
             await self._node.until_head_changed()
         if (kept := filter_positions.find(reported)) < reported.epoch:

@@ -71,7 +71,7 @@ class MoneyAudit:
         """
         self._check_supply(root, sums)
         epoch, before = self._before
-        if self._first_block <= epoch == root.number - 1:
+        if epoch == root.number - 1 and epoch >= self._first_block:
             with self._findings.at(root.number, None, "legs"):
                 self._check_gains(root, before, sums)
         self.remember(root.number, sums)

@@ -196,7 +196,7 @@ class ClusterReplay:
                 split_off = [
                     reader
                     for other_id, reader in stores.items()
-                    if other_id != shard_id == other_id % count
+                    if other_id != shard_id and other_id % count == shard_id
                 ]
                 init_state(genesis, chain, shard_id, stores[shard_id], store, epoch, split_off)
                 self._replays[shard_id] = ShardReplay(genesis, chain, shard_id, blocks, store)

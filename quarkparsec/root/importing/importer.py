@@ -136,7 +136,7 @@ class Importer:
         found: list[SignedBlock] = []
         for given in islice(self._queue, BLOCK_HASH_WINDOW):
             root, parent = given.root, found[-1].root if found else head
-            is_same = root.rules == parent.rules == root.next_rules is not None
+            is_same = root.rules is not None and root.rules == parent.rules == root.next_rules
             if root.participants or not is_same or root.shard_count != parent.shard_count:
                 break
             if self._is_early(root, parent):

@@ -27,7 +27,8 @@ async def revert_reasons(
         if not receipt.status:
             transaction = decode_transaction(entry.raw, entry.sender)
             # Any other failure takes all gas. A revert leaves some, unless EIP-7623 charges that.
-            if not receipt.gas_used == transaction.gas_limit > floor_gas(transaction, fork):
+            limit = transaction.gas_limit
+            if receipt.gas_used != limit or limit <= floor_gas(transaction, fork):
                 wanted[transaction.hash] = shard_id
     if not wanted:
         return {}
