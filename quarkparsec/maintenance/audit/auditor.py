@@ -317,11 +317,10 @@ class Auditor:
             if shard_id in root.participants and self._has_applied(shard_id, slave, root.number):
                 with self.findings.at(root.number, shard_id, "block", slave) as report:
                     self.checked["shard blocks"] += 1
-                    audit = BodyAudit(
-                        self._genesis, BlockStore(store), summaries[shard_id], report
-                    )
+                    blocks = BlockStore(store)
+                    audit = BodyAudit(self._genesis, blocks, summaries[shard_id], report)
                     audit.check(fees_allowed(root, parent, shard_id), root.rules)
-                    check_inclusions(root, shard_id, BlockStore(store), report)
+                    check_inclusions(root, shard_id, blocks, report)
         if root.is_true:
             with self.findings.at(root.number, None, "root chain") as report:
                 stores = {

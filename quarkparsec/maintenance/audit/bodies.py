@@ -23,7 +23,7 @@ from quarkparsec.errors import Corrupt, Rejected, ReportFinding
 from quarkparsec.maintenance.migration.blocks import current_legs
 from quarkparsec.root.live_spreading import step_of
 from quarkparsec.runners.trial import find_abandoned_gas_error
-from quarkparsec.shard.blocks.inclusion import Inclusion
+from quarkparsec.shard.blocks.inclusion import inclusion_row
 from quarkparsec.shard.blocks.rows import StoredTransaction, TransactionPlace
 from quarkparsec.shard.blocks.store import BlockStore
 from quarkparsec.shard.txpool.rules import check_admissible, rules_of
@@ -92,13 +92,11 @@ def check_list_roots(
 def check_inclusions(
     root: RootBlock, shard_id: ShardId, blocks: BlockStore, report: ReportFinding
 ) -> None:
-    """Report if a shard's `blocks` have another place for its transactions than `root` does. Raises Corrupt."""
-    for run in root.order.runs_of(shard_id):
-        for position in (run.positions[0], run.positions[-1]):
-            stored = blocks.inclusion(TransactionPlace(root.number, position))
-            if stored and Inclusion.decode(stored) != Inclusion.of(root, shard_id, position):
-                report(f"transaction {position} has a wrong stored place in the root block")
-                return
+    """Report if a shard's `blocks` have another place for its transactions than `root` does."""
+    if (stored := blocks.inclusions(root.number)) is None:
+        return
+    if stored != inclusion_row(root.header.hash, root.header, root.order.runs_of(shard_id)):
+        report("a transaction has a wrong stored place in the root block")
 
 
 class BodyAudit:

@@ -151,8 +151,12 @@ class BlockStore:
 
     def inclusion(self, place: TransactionPlace) -> bytes:
         """Return the encoded `Inclusion` of the transaction at `place`; b"" if only its root block has that."""
-        row = self._reader.get(rows.epoch_key(rows.INCLUSION, place.epoch))
+        row = self.inclusions(place.epoch)
         return b"" if row is None else inclusion_at(row, place.position)
+
+    def inclusions(self, epoch: Epoch) -> bytes | None:
+        """Return the stored `inclusion_row` of block `epoch`, if it has one."""
+        return self._reader.get(rows.epoch_key(rows.INCLUSION, epoch))
 
     def root_hash(self, epoch: int) -> Hash32 | None:
         """Return the hash of a root block, if it is still kept."""
