@@ -9,6 +9,7 @@ from quarkparsec.chain.receipt import Receipt
 from quarkparsec.codec.quantities import data
 from quarkparsec.crypto.keccak import keccak
 from quarkparsec.jsonrpc.views.marks import mark
+from quarkparsec.shard.blocks.inclusion import Inclusion
 from quarkparsec.shard.queries.blocks import MinedTransaction
 from quarkparsec.shard.queries.receipt_json import (
     receipt_view,
@@ -19,13 +20,14 @@ from quarkparsec.types import Hash32
 
 def mined_receipt_view(mined: MinedTransaction, block: RootBlock) -> dict[str, Any]:
     """Render the receipt of the transaction `mined` in `block`."""
-    shift = block.order.shift(mined.block.shard_id, mined.transaction_index)
-    return receipt_view(mined.entry, mined.receipt, mark(block), start_of(mined, shift))
+    inclusion = Inclusion.of(block, mined.block.shard_id, mined.transaction_index)
+    return receipt_view(mined.entry, mined.receipt, mark(block), start_of(mined, inclusion))
 
 
-def start_of(mined: MinedTransaction, shift: Offsets) -> Offsets:
-    """Return the number of transactions and logs, and the gas, that the root block has before `mined`. `shift` has
-    those of the other shards."""
+def start_of(mined: MinedTransaction, inclusion: Inclusion) -> Offsets:
+    """Return the number of transactions and logs, and the gas, that the root block has before `mined`. `inclusion`
+    has those of the other shards."""
+    shift = inclusion.shift
     return start_after(shift, mined.transaction_index, mined.first_log_index, mined.receipt)
 
 

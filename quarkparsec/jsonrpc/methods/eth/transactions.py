@@ -158,7 +158,7 @@ async def _receipt(
     inclusion = await _inclusion_of(node, found)
     if found is None or inclusion is None:
         return None
-    receipt, start = found.receipt, start_of(found, inclusion.shift)
+    receipt, start = found.receipt, start_of(found, inclusion)
     block_mark = mark_in(inclusion, found.block.epoch)
     if receipt.gas_used > _SHORT_RECEIPT_GAS and is_long_receipt(receipt):
         return stream_receipt(found.entry, receipt, block_mark, start)
