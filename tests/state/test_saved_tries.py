@@ -9,13 +9,11 @@ from quarkparsec.state import saved_tries
 from quarkparsec.state.history import changes_bytes
 from quarkparsec.state.proof import prove
 from quarkparsec.state.stored import read_head
-from quarkparsec.state.tables import GENERATION, OLD_NODE, OLD_NODES, SAVED_ROOT
+from quarkparsec.state.tables import GENERATION, OLD_NODE, SAVED_ROOT, SAVED_TRIES
 from quarkparsec.trie.forest import DELTA
 from tests.state.opening import working_on
 from tests.state.random_shard import TWINS, Shard, saved_forms, saved_rows
 from tests.state.words import OTHER_KEY, slot
-
-TABLES = SAVED_ROOT, GENERATION, OLD_NODE, OLD_NODES
 
 
 @pytest.fixture
@@ -77,7 +75,7 @@ def test_large_epochs_are_packed_and_deltas_lead_through_both_layouts(monkeypatc
     assert max(len([*run]) for _, run in groupby(layouts)) < len(layouts) // 5, "they are mixed"
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
     shard.store.write(shard.state.rewind(first), sync=False)
-    assert not any(saved_rows(shard.store, table) for table in TABLES)
+    assert not any(saved_rows(shard.store, table) for table in SAVED_TRIES)
 
 
 def generations(shard):
@@ -95,7 +93,7 @@ def test_generations_can_begin_after_copies_without_any_and_a_rewind_deletes_bot
         assert (len(generations(shard)) > 2) == shard.has_generations
     assert {then: shard.proofs_at(then) for then in shard.proofs} == shard.proofs
     shard.store.write(shard.state.rewind(first), sync=False)
-    assert not any(saved_rows(shard.store, table) for table in TABLES)
+    assert not any(saved_rows(shard.store, table) for table in SAVED_TRIES)
 
 
 @pytest.mark.usefixtures("short_periods")
@@ -142,7 +140,7 @@ def test_restarts_and_rewinds_begin_no_generation(monkeypatch):
 def test_a_shard_saves_nothing_until_it_has_changed_more_than_a_period():
     shard = Shard(0)
     while changes_bytes(shard.store, 0, None, 10**9) <= saved_tries.PERIOD_BYTES:
-        assert not any(saved_rows(shard.store, table) for table in TABLES)
+        assert not any(saved_rows(shard.store, table) for table in SAVED_TRIES)
         shard.commit(8)
     assert len(saved_rows(shard.store, SAVED_ROOT)) == 1
 
@@ -193,7 +191,7 @@ def test_a_rewind_deletes_what_later_epochs_have_saved():
     for _ in range(20):
         shard.commit()
     shard.store.write(shard.state.rewind(first), sync=False)
-    assert not any(saved_rows(shard.store, table) for table in TABLES)
+    assert not any(saved_rows(shard.store, table) for table in SAVED_TRIES)
 
 
 @pytest.mark.usefixtures("short_periods")
