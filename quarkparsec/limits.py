@@ -37,6 +37,9 @@ NONCE_MAX: Final = 2**64 - 2
 PRUNED_ROWS_MAX: Final = 2_000
 """Rows that pruning deletes at once, in some ten milliseconds."""
 
+PRUNED_ROW_BYTES: Final = 100
+"""About as much disk space as the deletion of a usual row frees."""
+
 # --- between processes
 
 FRAME_BYTES_MAX: Final = 32 * 2**20

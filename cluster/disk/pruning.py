@@ -14,7 +14,6 @@ from cluster.disk.threads import run_in_thread
 from cluster.limits import DISK_CHECK_MS
 from quarkparsec.primitives.duty_cycle import rest_s
 from quarkparsec.primitives.store import WriteBatch
-from quarkparsec.state.saved_tries import is_bucket_key
 
 PAUSE_FACTOR: Final = 2
 """After each step, the pruner pauses for this multiple of the step's time, because blocks need the same
@@ -22,9 +21,6 @@ interpreter."""
 
 IDLE_MS: Final = 3_000
 """A database without a new block of transactions for this long is idle."""
-
-_ROW_BYTES, _BUCKET_ROW_BYTES = 100, 1_500
-"""About as much as a deleted row frees, and a bucket of saved trie nodes."""
 
 _FREED_BYTES_MIN: Final = 2**18
 """Less isn't worth a compaction, and neither is less than a quarter of the database."""
@@ -37,6 +33,9 @@ class Pruner(Protocol):
 
     def next_batch(self) -> WriteBatch:
         """Return the next rows to delete; empty if there are none at present."""
+
+    def freed_bytes(self, batch: WriteBatch) -> int:
+        """Estimate the disk space of the rows that `batch` deletes."""
 
     def last_work(self) -> int:
         """Return a number that changes with each block that has transactions."""
@@ -73,8 +72,7 @@ class Pruning:
         did either."""
         if batch := self._pruner.next_batch():
             self._store.write(batch, sync=False)
-            buckets = sum(map(is_bucket_key, batch))
-            self._freed_bytes += _BUCKET_ROW_BYTES * buckets + _ROW_BYTES * (len(batch) - buckets)
+            self._freed_bytes += self._pruner.freed_bytes(batch)
             return True
         if self._freed_bytes >= max(_FREED_BYTES_MIN, self._store.size_bytes() // 4):
             self._freed_bytes, self._compacted_to = 0, self._compacted_to or b""

@@ -22,7 +22,7 @@ from typing import Final, NamedTuple
 from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.genesis import Genesis
 from quarkparsec.errors import Corrupt, InvalidInput
-from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROWS_MAX
+from quarkparsec.limits import HISTORY_WINDOW, PRUNED_ROW_BYTES, PRUNED_ROWS_MAX
 from quarkparsec.primitives.store import Overlay, Reader, WriteBatch
 from quarkparsec.root import block_rows
 from quarkparsec.root.store import RootStore, expire_batch, kept_batch, prune_batch
@@ -285,6 +285,10 @@ class RootPruner:
             return self._blocks(oldest) or self._hashes(oldest)
         except InvalidInput as error:
             raise Corrupt(f"a root block before {oldest}: {error}") from error
+
+    def freed_bytes(self, batch: WriteBatch) -> int:
+        """Estimate the disk space of the rows that `batch` deletes."""
+        return PRUNED_ROW_BYTES * len(batch)
 
     def _blocks(self, oldest: int) -> WriteBatch:
         """Return the deletions for the next blocks before block `oldest`, except landmarks and the block that

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from itertools import pairwise
 from typing import Final
 
-from quarkparsec.limits import PRUNED_ROWS_MAX
+from quarkparsec.limits import PRUNED_ROW_BYTES, PRUNED_ROWS_MAX
 from quarkparsec.primitives.store import Reader, WriteBatch, prefix_stop
 from quarkparsec.shard.blocks.rows import (
     BLOOM,
@@ -23,7 +23,11 @@ from quarkparsec.shard.blocks.rows import (
     epoch_key,
     epoch_of,
 )
-from quarkparsec.state.saved_tries import epochs_with_saved_nodes, saved_trie_deletions
+from quarkparsec.state.saved_tries import (
+    epochs_with_saved_nodes,
+    is_bucket_key,
+    saved_trie_deletions,
+)
 from quarkparsec.state.stored import decode_flat_keys, read_finalized, read_first_kept, read_head
 from quarkparsec.state.tables import CHANGED, DIFF, GENERATION, OLD_NODE, OLD_NODES, diff_keys
 
@@ -35,6 +39,9 @@ _TABLES: Final = (
     (OLD_NODES, OLD_NODE, GENERATION),
 )
 """Each table that is ordered by epochs, followed by any others that grow in step with it."""
+
+_BUCKET_ROW_BYTES: Final = 1_500
+"""About as much disk space as the deletion of a bucket of saved trie nodes frees."""
 
 
 class ShardPruner:
@@ -61,6 +68,10 @@ class ShardPruner:
             if len(batch) >= PRUNED_ROWS_MAX:
                 break
         return batch
+
+    def freed_bytes(self, batch: WriteBatch) -> int:
+        """Estimate the disk space of the rows that `batch` deletes."""
+        return PRUNED_ROW_BYTES * len(batch)
 
     def _expired(self, first_kept: int) -> Iterator[tuple[bytes, bytes]]:
         """Yield the rows of the blocks before `first_kept` that are still to delete, except for the last header."""
@@ -100,6 +111,10 @@ class ProofWindow:
             batch |= saved_trie_deletions(copied)
             self._next = epoch + 1
         return batch
+
+    def freed_bytes(self, batch: WriteBatch) -> int:
+        """Estimate the disk space of the rows that `batch` deletes."""
+        return sum(_BUCKET_ROW_BYTES if is_bucket_key(key) else PRUNED_ROW_BYTES for key in batch)
 
     def _time_ms(self, epoch: int) -> int:
         """Return the timestamp of block `epoch` in milliseconds. If pruning or a split has deleted that block, use

@@ -3,6 +3,7 @@
 import pytest
 
 from quarkparsec.errors import PrunedHistory
+from quarkparsec.limits import PRUNED_ROW_BYTES
 from quarkparsec.shard.blocks.expiry import ProofWindow
 from quarkparsec.shard.blocks.rows import header_batch
 from quarkparsec.state import saved_tries
@@ -37,6 +38,17 @@ def expire(shard, window_ms):
     window = ProofWindow(shard.store, window_ms)
     while batch := window.next_batch():
         shard.store.write(batch, sync=False)
+
+
+def test_a_bucket_of_nodes_frees_more_than_another_row(shard):
+    window = ProofWindow(shard.store, 1)
+    batch = window.next_batch()
+    buckets = dict.fromkeys(filter(saved_tries.is_bucket_key, batch))
+    others = len(batch) - len(buckets)
+    assert buckets
+    assert others
+    assert window.freed_bytes(buckets) > 10 * PRUNED_ROW_BYTES * len(buckets)
+    assert window.freed_bytes(batch) == window.freed_bytes(buckets) + PRUNED_ROW_BYTES * others
 
 
 def test_a_state_is_proved_if_it_was_the_latest_within_the_window(shard):
