@@ -203,7 +203,8 @@ class _Rules:
                 yield RemoveMember(host)  # etcd has room for only one learner
             elif self._membership[host].works:
                 yield Promote(host)
-        # Otherwise a working stray may be one of the roster's members, under another address.
+        # A stray is a member that the roster doesn't list. Until etcd lists all of the roster's members,
+        # a working stray may be one of those, under another address.
         are_all_listed = self._membership.keys() >= hosts
         for host in self._control.strays:
             if not self._membership[host].works or (are_all_listed and self._can_spare(host)):
@@ -281,6 +282,7 @@ class _Rules:
         if learner.host in self._desired.leaving:
             return AbandonMove(learner, "that host is being retired", is_host_to_blame=False)
         new = self._membership.get(learner.host)
+        # Once the old member has gone, or the new one votes, finishing is shorter and safer than going back.
         can_stop = old_host in self._membership and not (new and new.has_vote)
         if can_stop and not self._reason_to_move(self._members, learner.name, learner.host):
             return AbandonMove(learner, "the move is no longer needed", is_host_to_blame=False)
@@ -313,6 +315,7 @@ class _Rules:
         working = [host for host, member in self._membership.items() if member.works]
         passes_voters = is_repair and all(map(launchers.get, working))
         names = {host: name for name, host in self._control.voters.items()}
+        # A member that rebuilds itself is missing from etcd's list for a moment, and needs the learner's place next.
         rebuilding = dict.fromkeys(() if is_repair else names, Member(has_vote=False, works=False))
         for host, member in {**rebuilding, **self._membership}.items():
             if member.has_vote and (member.works or passes_voters):
@@ -365,6 +368,7 @@ class _Rules:
         and zones with the others.
         """
         control, observed = self._control, self._observed
+        # The hosts of the other kind: of the masters for a member's move, and of the members for a master's.
         companions = set(
             (control.masters if places is self._members else control.members).values()
         )
@@ -407,12 +411,14 @@ class _Rules:
     def _reason_to_move(self, places: _Places, name: str, new_host: str) -> str | None:
         """Return why `name` should move to `new_host`, or None if it shouldn't."""
         reserved = self._control.reserved
+        # cluster.json still lists a vacant name on its last host, which can't have two of one kind.
         if any(reserved.get(other) == new_host for other in places.keys() - {name}):
             return None
         if not (old_host := places[name]):
             return "it has no host"
         if self._is_lost(places, name, new_host):
             return f"{name} has been down for too long"
+        # Each has a host of its own, so only zones could make another place better.
         if not (self._control.zones or old_host in self._desired.leaving):
             return None
         before, after = self._sharing(places), self._sharing({**places, name: new_host})
