@@ -20,13 +20,14 @@ from quarkparsec.chain.block import RootBlock
 from quarkparsec.chain.revisions import allows_sums
 from quarkparsec.errors import QuarkparsecError, Rejected, Unavailable
 from quarkparsec.replication.placement.autopilot import (
+    AnyStep,
     Autopilot,
     Situation,
     Split,
 )
 from quarkparsec.replication.placement.control_pilot import Description, outcome_text
 from quarkparsec.replication.placement.control_plane import ControlChange, DismissSlave
-from quarkparsec.replication.placement.planner import Step
+from quarkparsec.replication.placement.planner import Shrink, Step
 from quarkparsec.root.failover.eligibility import Eligibility
 from quarkparsec.root.machine import RootMachine
 from quarkparsec.wire.autopilot import AutopilotView, CopyView
@@ -80,7 +81,7 @@ class MasterAutopilot:
         self._reconciler: asyncio.Task[None] | None = None
         """The task that reconciles the control plane. It starts once there are several hosts."""
         self._situation: Situation | None = None
-        self._tasks: Final[dict[Step | Split, asyncio.Task[None]]] = {}
+        self._tasks: Final[dict[AnyStep, asyncio.Task[None]]] = {}
         """The task that carries out each step that is under way."""
         self._resume(before.copies if before else ())
 
@@ -107,12 +108,14 @@ class MasterAutopilot:
     def tick(self, status: ClusterHealth, eligibility: Eligibility) -> None:
         """Begin a step if one is due."""
         machine, movers = self._machine, self._moves.movers
-        if movers.moves and not self._tasks:
+        if movers.moves and not self._tasks:  # then they are an operator's
             self._autopilot.give_way(now_ms())
         self._situation = situation = Situation(
             machine.topology,
             status,
             eligibility.preferred(now_ms(), machine.topology.groups),
+            self._health.config.replicas,
+            any(not (shard.joined or shard.is_held) for shard in machine.shards),
             bool(movers.under_way) or machine.is_rearranging,
             self._why_no_split(),
             allows_sums(machine.head.revision, any_key=self._genesis.contract_calls == "any_key"),
@@ -139,8 +142,8 @@ class MasterAutopilot:
         await self._end_steps([*self._tasks], "an operator's request goes first")
 
     async def change(self, order: AutopilotOrder) -> None:
-        """Apply `order`, and wait until it is durable. Pausing also cancels all moves but those off retiring
-        hosts."""
+        """Apply `order`, and wait until it is durable. Pausing also cancels all moves that no operator has
+        requested."""
         if not isinstance(order, SetAutopilot):
             await self._spreading.obey(order)
             return
@@ -171,10 +174,10 @@ class MasterAutopilot:
                 step = self._autopilot.resume(copy)
                 self._start(step, self._until_moved(step))
 
-    def _start(self, step: Step | Split, work: Awaitable[None]) -> None:
+    def _start(self, step: AnyStep, work: Awaitable[None]) -> None:
         self._tasks[step] = asyncio.create_task(self._run_step(step, work))
 
-    async def _run_step(self, step: Step | Split, work: Awaitable[None]) -> None:
+    async def _run_step(self, step: AnyStep, work: Awaitable[None]) -> None:
         """Wait for `work`, which carries out `step`, and report the result to the autopilot."""
         reason = ""
         try:
@@ -189,7 +192,7 @@ class MasterAutopilot:
         del self._tasks[step]
         self._autopilot.ended(now_ms(), int(time.time()), step, reason)
 
-    async def _end_steps(self, steps: Sequence[Step | Split], reason: str) -> None:
+    async def _end_steps(self, steps: Sequence[AnyStep], reason: str) -> None:
         """Cancel moves, and wait for the `steps` that can't be cancelled any more."""
         while left := [step for step in steps if step in self._tasks]:
             for step in left:
@@ -197,10 +200,15 @@ class MasterAutopilot:
                     self._moves.cancel(step.move.shard_id, reason)
             await asyncio.wait([self._tasks[step] for step in left], timeout=POLL_MS / 1000)
 
-    async def _carry_out(self, step: Step | Split) -> None:
+    async def _carry_out(self, step: AnyStep) -> None:
         """Carry out `step`. A mere leader transfer is only requested, not awaited. Raises QuarkparsecError."""
         if isinstance(step, Split):
             await self._splits.split(step.shard_count)
+            return
+        if isinstance(step, Shrink):
+            machine, shard_id = self._machine, step.shard_id
+            self._driver.run(lambda: machine.remove_secondaries(now_ms(), shard_id))
+            await self._until(lambda: len(machine.topology.groups[shard_id].replicas) == 1)
             return
         self._moves.begin(step.move, is_alone=False)
         if step.move.shard_id in self._moves.movers.moves:

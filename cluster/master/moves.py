@@ -17,7 +17,7 @@ from cluster.runtime.driver import Driver, now_ms
 from quarkparsec.errors import InvalidInput, Rejected, Unavailable
 from quarkparsec.primitives.effects import Tick, WakeAt
 from quarkparsec.replication.moves.movers import Movers
-from quarkparsec.replication.moves.plan import LackingRoom, check_drain, check_move, next_to_grow
+from quarkparsec.replication.moves.plan import LackingRoom, check_drain, check_move
 from quarkparsec.replication.moves.states import (
     Dismiss,
     Effect,
@@ -138,24 +138,6 @@ class MasterMoves:
         """Move all shards away from a slave, then remove it. Raises Rejected."""
         self._carry_out(self.movers.dismiss(now_ms(), name, host_leaves))
         log.info("%s is being removed", name)
-
-    def fill_up(self, replicas: int) -> bool:
-        """Start to grow a group that has fewer than `replicas`, or to shrink one if `replicas` is 1. Returns whether
-        it did.
-        """
-        if self._machine.is_rearranging:
-            return False
-        groups = self._machine.topology.groups
-        excess = [shard_id for shard_id, group in enumerate(groups) if len(group.replicas) > 1]
-        if replicas == 1 and excess:
-            shard_id = ShardId(excess[0])
-            self._driver.run(lambda: self._machine.remove_secondaries(now_ms(), shard_id))
-            return True
-        move = next_to_grow(self.movers.fleet, replicas)
-        if move is None or self.movers.under_way:
-            return False
-        self.begin(move)
-        return True
 
     def check_no_move(self) -> None:
         """Raise Rejected while a shard is moving."""

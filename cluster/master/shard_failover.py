@@ -28,8 +28,6 @@ from quarkparsec.root.failover.promotions import (
     Promotions,
     ReplicaAnswered,
     ReplicaPromoted,
-    Resize,
-    Resized,
     RootStepped,
     TransferFailed,
 )
@@ -70,6 +68,7 @@ class ShardFailover:
 
     def _tick(self) -> None:
         groups = self._machine.topology.groups
+        # Each step sets the next timer. So a cluster that neither has nor will get replicas stops polling here.
         if self._health.config.replicas > 1 or any(len(group.replicas) > 1 for group in groups):
             self._step(FailoverTick(is_moving=bool(self._moves.movers.under_way)))
 
@@ -94,8 +93,6 @@ class ShardFailover:
             case WakeAt(at_ms):
                 self._timer.cancel()
                 self._timer = self._loop.call_later((at_ms - now_ms()) / 1000, self._tick)
-            case Resize():
-                self._fill_up()
             case ReplicaPromoted(shard_id, slave, ""):
                 log.info("%s leads shard %d now", slave, shard_id)
             case ReplicaPromoted(shard_id, slave, former):
@@ -107,18 +104,6 @@ class ShardFailover:
                     shard_id,
                     reason,
                 )
-
-    def _fill_up(self) -> None:
-        """Give each shard as many replicas as the configuration says, one change after the other."""
-        try:
-            if self._moves.fill_up(self._health.config.replicas):
-                self._step(Resized(has_failed=False))
-        except QuarkparsecError as failure:
-            log.warning(
-                "a shard has the wrong number of replicas: %s; start the slaves that are down, or add one",
-                failure,
-            )
-            self._step(Resized(has_failed=True))
 
     async def _query_replica(self, query: AskReplica) -> None:
         answer = None

@@ -1,7 +1,7 @@
 """Which moves are possible, and where the replicas of a drained slave or of a growing group go.
 
 A host fails with all its replicas. So a new replica goes to a host with the fewest replicas of that shard,
-even if that means waiting for a slave. `quarkparsec.replication.placement` chooses all other moves.
+even if that means waiting for a slave. `quarkparsec.replication.placement` chooses all moves but those of a drain.
 """
 
 from collections.abc import Callable, Container
@@ -109,17 +109,6 @@ def best_target(fleet: Fleet, shard_id: ShardId, leaving: str = "") -> str | Non
     return min(free, key=rank, default=None)
 
 
-def next_to_grow(fleet: Fleet, replicas: int) -> Move | None:
-    """Return a move that adds a replica to a shard with fewer than `replicas`, or None if no such move is
-    possible."""
-    for shard_id, group in enumerate(fleet.topology.groups):
-        if len(group.replicas) < replicas:
-            target = best_target(fleet, ShardId(shard_id))
-            if target is not None and target in fleet.connected:
-                return Move(ShardId(shard_id), target, is_more=True)
-    return None
-
-
 def move_to_lead(topology: Topology, shard_id: ShardId, slave: str) -> Move:
     """Return the move after which `slave` leads `shard_id`.
 
@@ -136,9 +125,9 @@ def move_to_lead(topology: Topology, shard_id: ShardId, slave: str) -> Move:
 
 
 def after_move(topology: Topology, move: Move) -> Topology:
-    """Return `topology` after `move`. The target then leads the shard, unless the move names `instead_of`."""
+    """Return `topology` after `move`. Its target then leads the shard, unless it has `instead_of` or `is_more`."""
     shard_id, slave = move.shard_id, move.slave
-    if move.instead_of:
+    if move.instead_of or move.is_more:
         return topology.moved(move)
     if slave not in topology.groups[shard_id].replicas:
         topology = topology.moved(move_to_lead(topology, shard_id, slave))

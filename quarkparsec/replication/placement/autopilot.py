@@ -9,7 +9,8 @@
    So a quiet night undoes nothing. And while the slaves are the same, no shard returns to a place that it has left.
 5. The shards double only when all else is done, and there are fewer of them than slaves (`backlog`).
 6. A move that has failed is tried again after a pause, which doubles each time.
-7. While the autopilot is paused, it only carries out the changes that operators have requested (`desired_state`).
+7. While the autopilot is paused, it only carries out the changes that operators have requested (`desired_state`),
+   and gives each shard the configured number of replicas. That comes first, once no shard has been absent lately.
 8. Masters and etcd members have quorums of their own, so they needn't wait for a copy. They change one at a time.
 9. No wait blocks other steps for ever: each ends at a deadline, and `view` says what is awaited.
 """
@@ -43,14 +44,18 @@ from quarkparsec.replication.placement.planner import (
     URGENT,
     Replanner,
     Rule,
+    Shrink,
     Step,
     drain,
     lacking_room,
     replace_lost,
+    resize,
+    to_resize,
     why_undrained,
     why_unreplaced,
 )
 from quarkparsec.replication.placement.retries import RETRY_MS, Retries
+from quarkparsec.root.failover.shard_failover import CALM_MS
 from quarkparsec.root.failover.stalls import StallDetector
 from quarkparsec.root.load.minute import WINDOW_MS, LastMinute
 from quarkparsec.root.topology import Move, Topology
@@ -99,6 +104,9 @@ class Split(NamedTuple):
         return f"split the shards into {self.shard_count}"
 
 
+AnyStep = Step | Shrink | Split
+
+
 class Situation(NamedTuple):
     """The autopilot's input from the other parts of the master."""
 
@@ -106,6 +114,10 @@ class Situation(NamedTuple):
     status: ClusterHealth
     able: Set[str]
     """The slaves that can lead (`root.failover.eligibility`)."""
+    replicas: int
+    """How many replicas each shard should have."""
+    has_absent_shard: bool = False
+    """Whether a shard takes no part in the epochs, other than for a move's or a leader transfer's brief hold."""
     is_changing: bool = False
     """Whether a shard is moving, or being split."""
     no_split: str | None = None
@@ -130,7 +142,7 @@ class Autopilot:
     ) -> None:
         """`before`: the autopilot's last view under the previous leading master."""
         before = before or AutopilotView()
-        self.running: Final[list[Step | Split]] = []
+        self.running: Final[list[AnyStep]] = []
         """The steps that are under way."""
         self.desired = DesiredState()
         self._defaults: Final = defaults
@@ -155,6 +167,9 @@ class Autopilot:
         self._first_pass_ms: Final = now_ms + ARRIVAL_MS  # the inherited status may be stale
         self._next_pass_ms = self._first_pass_ms
         """The earliest time of the next planning pass."""
+        self._resize_from_ms = now_ms + CALM_MS
+        """The earliest time to change a shard's number of replicas. By then, the failovers are over, and the slaves
+        that have started with this master are there to choose from."""
         self._settled_ms = 0
         """When the slaves will have reported the results of the last step."""
         self._operator_until_ms = 0
@@ -208,9 +223,11 @@ class Autopilot:
         self.running.append(step)
         return step
 
-    def is_requested(self, step: Step | Split, topology: Topology) -> bool:
-        """Return whether `step` drains a retiring host. Pausing the autopilot doesn't cancel such a step."""
-        return isinstance(step, Step) and step.source in self._leaving(topology)
+    def is_requested(self, step: AnyStep, topology: Topology) -> bool:
+        """Return whether `step` resizes a group or drains a retiring host. A pause doesn't cancel such a step."""
+        return _is_resize(step) or (
+            isinstance(step, Step) and step.source in self._leaving(topology)
+        )
 
     def lacking_room(self, topology: Topology, shard_id: ShardId) -> set[str]:
         """Return the slaves that shouldn't get a new replica of `shard_id`: nearly full ones, and retiring ones."""
@@ -230,9 +247,10 @@ class Autopilot:
     def give_way(self, now_ms: int) -> None:
         """Suspend automatic steps for a while, because an operator is moving or splitting shards (rule 1)."""
         self._operator_until_ms = now_ms + OPERATOR_MS
+        self._resize_from_ms = now_ms + CALM_MS  # just long enough for the request to begin
 
-    def poll(self, now_ms: int, now_s: int, situation: Situation) -> Step | Split | None:
-        """Update the failure detectors and the load, and return the move or split to start now, if any.
+    def poll(self, now_ms: int, now_s: int, situation: Situation) -> AnyStep | None:
+        """Update the failure detectors and the load, and return the step to start now, if any.
 
         Call this at least once a second, and call `ended` for each returned step. `now_s` is the wall clock.
         """
@@ -245,32 +263,21 @@ class Autopilot:
         }
         self._watch_replicas(now_ms, situation, settings)
         self._delay = situation.delay
-        can_move_beside = 0 < len(situation.moves) < MOVES_MAX
-        is_blocked = (situation.is_changing or self.running) and not can_move_beside
-        if (
-            is_blocked
-            or now_ms < self._next_pass_ms
-            or not (settings.is_on or self.desired.leaving)
-        ):
-            return None
-        self._vacated = tuple(
-            [
-                (shard_id, name, left_s)
-                for shard_id, name, left_s in self._vacated
-                if now_s < left_s + RETURN_S
-            ]
-        )
-        choice = self._choose(now_ms, situation, settings)
-        if isinstance(choice, str):
-            self._wait_reason, self._planned_with = choice, settings
-            self._next_pass_ms = now_ms + PLANNING_INTERVAL_MS
-            return None
-        self._wait_reason = ""
-        self.running.append(choice)
-        self._steps.append(StepView(now_s, choice.action, choice.reason))
-        return choice
+        if situation.has_absent_shard:
+            self._resize_from_ms = now_ms + CALM_MS
+        is_busy = situation.is_changing or self.running
+        step: AnyStep | None = None
+        if not is_busy and now_ms >= self._resize_from_ms:
+            step = self._resize(now_ms, situation)
+        if not is_busy or 0 < len(situation.moves) < MOVES_MAX:
+            step = step or self._plan(now_ms, now_s, situation, settings)
+        if step:
+            self._wait_reason = ""
+            self.running.append(step)
+            self._steps.append(StepView(now_s, step.action, step.reason))
+        return step
 
-    def ended(self, now_ms: int, now_s: int, step: Step | Split, error: str = "") -> None:
+    def ended(self, now_ms: int, now_s: int, step: AnyStep, error: str = "") -> None:
         """Record that `step` is done, or has failed with `error`, and schedule the next planning pass.
 
         After a failure, the move's target backs off. After a success, the slaves that the shard has left are noted,
@@ -278,8 +285,12 @@ class Autopilot:
         """
         self.running.remove(step)
         self._settled_ms = now_ms + PLANNING_INTERVAL_MS
-        self._next_pass_ms = now_ms + RETRY_MS[0] if error else max(now_ms, self._first_pass_ms)
         self._record_error(step.action, error)
+        if _is_resize(step):  # an operator waits for it, so it has no back-off
+            if error:
+                self._resize_from_ms = now_ms + CALM_MS
+            return
+        self._next_pass_ms = now_ms + RETRY_MS[0] if error else max(now_ms, self._first_pass_ms)
         if not isinstance(step, Step):
             return
         shard_id = step.move.shard_id
@@ -427,14 +438,40 @@ class Autopilot:
 
     # --- choosing
 
+    def _resize(self, now_ms: int, situation: Situation) -> Step | Shrink | None:
+        """Return the next step towards the configured number of replicas (rule 7)."""
+        if not to_resize(situation.topology, situation.replicas):
+            return None  # the usual case, which needs no snapshot
+        return resize(self._snapshot(now_ms, situation), situation.replicas)
+
+    def _plan(
+        self, now_ms: int, now_s: int, situation: Situation, settings: AutopilotSettings
+    ) -> Step | Split | None:
+        """Make a planning pass if one is due, and return its step. Without one, note what the autopilot waits for."""
+        if now_ms < self._next_pass_ms or not (settings.is_on or self.desired.leaving):
+            return None
+        self._vacated = tuple(
+            [
+                (shard_id, name, left_s)
+                for shard_id, name, left_s in self._vacated
+                if now_s < left_s + RETURN_S
+            ]
+        )
+        choice = self._choose(now_ms, situation, settings)
+        if not isinstance(choice, str):
+            return choice
+        self._wait_reason, self._planned_with = choice, settings
+        self._next_pass_ms = now_ms + PLANNING_INTERVAL_MS
+        return None
+
     def _choose(
         self, now_ms: int, situation: Situation, settings: AutopilotSettings
     ) -> Step | Split | str:
         """Return the next move or split. Without one, return why something stays undone, or "" if nothing does.
 
-        Just after an operator's request, only failed replicas are replaced. Beside other moves, only urgent rules
-        apply, and while the autopilot is paused, only retiring hosts are drained. Load balancing waits for a stable
-        cluster, and a split comes last.
+        Just after an operator's request, only failed replicas are replaced. Beside other moves, and between the
+        steps of a resize, only urgent rules apply. While the autopilot is paused, only retiring hosts are drained.
+        Load balancing waits for a stable cluster, and a split comes last.
         """
         snapshot = self._snapshot(now_ms, situation)
 
@@ -444,7 +481,9 @@ class Autopilot:
         if now_ms < self._operator_until_ms:
             step = replace_lost(snapshot) if settings.is_on else None
             return step or "an operator has just moved or split shards"
-        if snapshot.moves or now_ms < self._settled_ms:
+        # A resize that waits for an absent shard may wait long, so it holds up nothing.
+        is_resizing = not situation.has_absent_shard and resize(snapshot, situation.replicas)
+        if snapshot.moves or now_ms < self._settled_ms or is_resizing:
             return step_of(URGENT if settings.is_on else (drain,)) or ""
         if not settings.is_on:
             return step_of((drain,)) or why_undrained(snapshot) or ""
@@ -548,3 +587,8 @@ class Autopilot:
         idle = f"{slaves - count} of {slaves} slaves lead no shard"
         reason = f"a backlog that a split would relieve has lasted for a minute, while {idle}"
         return situation.no_split or Split(2 * count, reason)
+
+
+def _is_resize(step: AnyStep) -> bool:
+    """Return whether `step` changes a shard's number of replicas."""
+    return isinstance(step, Shrink) or (isinstance(step, Step) and step.move.is_more)

@@ -6,7 +6,6 @@ from itertools import product
 from typing import NamedTuple
 
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.replication.moves.plan import Fleet, next_to_grow
 from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import (
     AbandonMove,
@@ -29,8 +28,9 @@ from quarkparsec.replication.placement.control_planner import ObservedHealth, Wa
 from quarkparsec.replication.placement.desired_state import Concessions
 from quarkparsec.replication.placement.planner import (
     HIGH_WATERMARK,
+    Step,
     drain,
-    lacking_room,
+    resize,
     why_undrained,
 )
 from quarkparsec.root.survival import Quorum, majority, survival
@@ -214,8 +214,8 @@ def _converge(cluster: Cluster, replicas: int) -> tuple[Cluster, str]:
     """
     # Assume that disconnected slaves stay down, and that new slaves become eligible.
     snapshot = replace(cluster.snapshot, lost=cluster.snapshot.away, unfit=frozenset())
-    while move := next_to_grow(_fleet(snapshot), replicas):
-        snapshot = snapshot.with_topology(snapshot.topology.moved(move))
+    while isinstance(growth := resize(snapshot, replicas), Step):
+        snapshot = snapshot.after(growth.move)
     while step := drain(snapshot):
         snapshot = snapshot.after(step.move)
     cluster = cluster._replace(snapshot=snapshot)
@@ -224,11 +224,6 @@ def _converge(cluster: Cluster, replicas: int) -> tuple[Cluster, str]:
         if choice is None or isinstance(choice, Wait):
             return cluster, why_undrained(cluster.snapshot) or (choice.reason if choice else "")
         cluster = _after(cluster, choice)
-
-
-def _fleet(snapshot: ClusterSnapshot) -> Fleet:
-    connected = frozenset(snapshot.places.keys() - snapshot.away)
-    return Fleet(snapshot.topology, connected, lambda shard_id: lacking_room(snapshot, shard_id))
 
 
 def _after(cluster: Cluster, change: ControlChange) -> Cluster:

@@ -1,5 +1,6 @@
 """The placement planner: the next move of a replica, and its reason. The first rule that finds a move decides.
 
+0. Give each shard the configured number of replicas. Only the master does that, so `RULES` lacks this rule.
 1. Replace a replica whose slave has failed, or that has stalled.
 2. Move a replica off a host that is being retired.
 3. Separate replicas that share a host or a zone.
@@ -7,9 +8,10 @@
 5. Balance the leaders by their work, if possible among the replicas that a shard has, because that needs no copy.
 6. Balance the other replicas by their number and size.
 
-**No move lowers the fault tolerance,** unless an operator has made that concession to rule 2. A new replica is
-complete before the old one goes. Rule 1 drops only a replica that doesn't work, and never puts more on one host.
-Rules 3 to 6 move only shards whose replicas all work, and never put more on one host or in one zone.
+**No move lowers the fault tolerance,** unless an operator has made that concession to rule 2, or has gone back to
+one replica. A new replica is complete before the old one goes. Rule 1 drops only a replica that doesn't work, and
+never puts more on one host. Rules 3 to 6 move only shards whose replicas all work, and never put more on one host or
+in one zone.
 
 **Rules 1 and 2 find moves beside those that are under way.** A host sends one copy at a time, and receives one.
 
@@ -21,14 +23,19 @@ Rules 3 to 6 move only shards whose replicas all work, and never put more on one
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Final, NamedTuple
 
 from quarkparsec.codec.plurals import counted
-from quarkparsec.replication.moves.plan import SHARDS_PER_SLAVE_MAX, move_to_lead
+from quarkparsec.replication.moves.plan import (
+    SHARDS_PER_SLAVE_MAX,
+    Fleet,
+    best_target,
+    move_to_lead,
+)
 from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot, Replica
 from quarkparsec.replication.placement.desired_state import Concessions
-from quarkparsec.root.topology import Move
+from quarkparsec.root.topology import Move, Topology
 from quarkparsec.types import ShardId
 
 HIGH_WATERMARK: Final = 0.85
@@ -56,11 +63,11 @@ _ROUNDING: Final = 1e-9
 
 
 class Step(NamedTuple):
-    """A move with its reason. The target will lead the shard, unless the move names `instead_of`."""
+    """A move with its reason. The target will lead the shard, unless the move has `instead_of` or `is_more`."""
 
     move: Move
     source: str
-    """The slave that loses its replica, or only the leadership."""
+    """The slave that loses its replica, or only the leadership. For an additional replica, the shard's leader."""
     reason: str
     dropped: str = ""
     """If `source` loses only the leadership to a new replica: the slave whose replica is replaced."""
@@ -70,17 +77,60 @@ class Step(NamedTuple):
     @property
     def action(self) -> str:
         """The move in words."""
+        if self.move.is_more:
+            return f"add a replica of shard {self.move.shard_id} on {self.move.slave}"
         what = "a replica" if self.move.instead_of else "the leader"
         return f"move {what} of shard {self.move.shard_id} from {self.source} to {self.move.slave}"
+
+
+class Shrink(NamedTuple):
+    """The step that removes all replicas of a shard except the leader's."""
+
+    shard_id: ShardId
+    reason: str = "each shard should have 1 replica"
+
+    @property
+    def action(self) -> str:
+        """The step in words."""
+        return f"remove the secondaries of shard {self.shard_id}"
+
+
+def to_resize(topology: Topology, replicas: int) -> list[ShardId]:
+    """Return the shards that have fewer than `replicas`, or have secondaries although `replicas` is 1.
+
+    A group can only shrink to its leader, the one replica that is known to have every block. So five stay five.
+    """
+    sizes = enumerate(len(group.replicas) for group in topology.groups)
+    return [
+        ShardId(shard) for shard, size in sizes if size < replicas or (replicas == 1 and size > 1)
+    ]
+
+
+def resize(snapshot: ClusterSnapshot, replicas: int) -> Step | Shrink | None:
+    """Return a step towards `replicas` replicas of each shard (rule 0).
+
+    The operator has asked for them. So, unlike the other rules, this one uses a slave that is `unfit`, shares a host
+    or is nearly full, if there is no better one. It waits for a slave that is away if that spares sharing a host.
+    """
+    connected = frozenset(snapshot.places.keys() - snapshot.away)
+    fleet = Fleet(snapshot.topology, connected, partial(lacking_room, snapshot))
+    for shard_id in to_resize(snapshot.topology, replicas):
+        if replicas == 1:
+            return Shrink(shard_id)
+        if (new := best_target(fleet, shard_id)) and new in connected:
+            reason = f"each shard should have {replicas} replicas"
+            return Step(
+                Move(shard_id, new, is_more=True), snapshot.topology.holder(shard_id), reason
+            )
+    return None
 
 
 def replace_lost(snapshot: ClusterSnapshot) -> Step | None:
     """Return a move that replaces a failed or stalled replica (rule 1). Shards with the most replicas down come
     first.
     """
-    targets = _Targets(
-        snapshot, concessions=Concessions(zones=True)
-    )  # better than a failed replica
+    # Two replicas in one zone are better than a failed one.
+    targets = _Targets(snapshot, concessions=Concessions(zones=True))
     groups = snapshot.topology.groups
     for shard_id, old in sorted(
         snapshot.to_replace,
@@ -150,6 +200,7 @@ def separations(snapshot: ClusterSnapshot) -> Iterator[Step]:
     targets = _Targets(snapshot)
     for shard_id in snapshot.whole_shards:
         before, group = snapshot.sharing(shard_id), snapshot.topology.groups[shard_id]
+        # Replicas on one host also share a zone. The preferred leader comes first in its group, and moves last.
         for old in reversed(group.replicas) if before.zones[0] > 1 else ():
             new = targets.best(shard_id, old)
             if new and (after := snapshot.sharing(shard_id, old, new)) < before:
@@ -181,6 +232,7 @@ def level_leaders(snapshot: ClusterSnapshot) -> Step | None:
     """
     levels, groups = Levels.of_leaders(snapshot), snapshot.topology.groups
     targets = _Targets(snapshot, levels)
+    # `levels` counts a shard at its preferred leader, so only shards that this one leads can be weighed.
     led = [
         shard
         for shard in snapshot.whole_shards
@@ -229,6 +281,7 @@ def level_replicas(snapshot: ClusterSnapshot) -> Step | None:
 Rule = Callable[[ClusterSnapshot], Step | None]
 
 URGENT: Final[Sequence[Rule]] = (replace_lost, drain)
+"""The rules whose moves run beside others."""
 REPAIRS: Final[Sequence[Rule]] = (*URGENT, separate, relieve_disks)
 RULES: Final[Sequence[Rule]] = (*REPAIRS, level_leaders, level_replicas)
 
@@ -442,7 +495,7 @@ class Levels:
         Returns None if the improvement is too small to be worth a move.
         """
         weight, gap = self._weights[shard_id], self._slaves[old] - self._slaves[new]
-        if gap < weight - _ROUNDING:
+        if gap < weight - _ROUNDING:  # `new` would end up with more than `old` has now
             return None
         # Idle shards are only spread by number. Otherwise they would all flee from each busy one.
         if weight < LEAST_GAIN and self.counts[old] < self.counts[new] + 2:

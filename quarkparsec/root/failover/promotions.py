@@ -45,9 +45,6 @@ TRANSFER_POLL_MS: Final = 10
 """How often the master checks, during a leader transfer, whether the shard is held and the new leader has caught
 up."""
 
-RESIZE_PAUSE_MS: Final = 500
-"""The time between two changes to the number of replicas, so that the shards have joined again by then."""
-
 # --- effects, besides `WakeAt`
 
 
@@ -64,10 +61,6 @@ class RootStepped(NamedTuple):
     """The root machine has taken a step. Carry out its effects."""
 
     effects: list[Any]
-
-
-class Resize(NamedTuple):
-    """A group with too few or too many replicas may change now. If one does or can't, answer with `Resized`."""
 
 
 class ReplicaPromoted(NamedTuple):
@@ -87,7 +80,7 @@ class TransferFailed(NamedTuple):
     reason: str
 
 
-Effect = AskReplica | RootStepped | Resize | ReplicaPromoted | TransferFailed | WakeAt
+Effect = AskReplica | RootStepped | ReplicaPromoted | TransferFailed | WakeAt
 
 # --- events
 
@@ -106,13 +99,7 @@ class ReplicaAnswered(NamedTuple):
     state: ReplicaState | None
 
 
-class Resized(NamedTuple):
-    """The answer to `Resize`: a change of a group's number of replicas has begun, or has failed."""
-
-    has_failed: bool
-
-
-Event = FailoverTick | ReplicaAnswered | Resized
+Event = FailoverTick | ReplicaAnswered
 
 
 @dataclass(slots=True)
@@ -169,10 +156,6 @@ class Promotions:
                 self._on_transferee_state(self._transfer, event.state)
             case ReplicaAnswered():
                 self._on_replica_state(*event)
-            case Resized(has_failed=True):
-                self._detector.disturb(now_ms)
-            case Resized():
-                self._detector.disturb(now_ms, RESIZE_PAUSE_MS)
         taken, self._effects = self._effects, []
         return taken
 
@@ -252,9 +235,8 @@ class Promotions:
         """Start, advance or cancel the leader transfer."""
         transfer, is_calm = self._transfer, self._detector.is_calm(self._now_ms)
         if transfer is None:
-            if is_calm:
-                self._transfer = None if is_moving else self._next_transfer()
-                self._effects.append(Resize())
+            if is_calm and not is_moving:
+                self._transfer = self._next_transfer()
         elif self._is_overtaken(transfer):
             self._transfer = None
         elif transfer.held_until_ms is not None:

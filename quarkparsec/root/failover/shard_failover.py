@@ -162,6 +162,6 @@ class FailureDetector:
         """Return whether all shards have been present for long enough to allow optional changes of leaders."""
         return now_ms - self._calm_since_ms >= CALM_MS
 
-    def disturb(self, now_ms: int, pause_ms: int = CALM_MS) -> None:
-        """Postpone the next optional change by `pause_ms`, because one has just been made or has failed."""
-        self._calm_since_ms = now_ms - CALM_MS + pause_ms
+    def disturb(self, now_ms: int) -> None:
+        """Postpone the next optional change by `CALM_MS`, because one has just failed."""
+        self._calm_since_ms = now_ms

@@ -4,6 +4,7 @@ import asyncio
 from unittest.mock import AsyncMock, Mock
 
 import pytest
+from msgspec.structs import replace
 
 from cluster.limits import REQUESTED_BLOCK_MS, SLOW_BLOCK_MS
 from cluster.master.autopilot import MasterAutopilot
@@ -68,6 +69,34 @@ def test_the_split_that_the_autopilot_chooses_doubles_the_shards(tmp_path, monke
 
     shard_count, (step,) = run_steadily(scene())
     assert (shard_count, step.action, step.error) == (8, "split the shards into 8", "")
+
+
+def test_groups_grow_and_shrink_with_the_autopilot_off_but_not_while_a_shard_is_held(
+    tmp_path, monkeypatch
+):
+    monkeypatch.setattr("quarkparsec.replication.placement.autopilot.CALM_MS", 0)
+
+    async def scene():
+        async with running(make_identity(tmp_path, min_epoch_ms=20)) as cluster:
+            master, machine = cluster.master, cluster.master.machine
+            autopilot, health = master._autopilot, master._health
+            await until(lambda: all(shard.joined for shard in machine.shards))
+            await until(lambda: len(autopilot._autopilot._reports) == 2)
+            for replicas in 2, 1:
+                await until(lambda: machine.shards[1].joined and not autopilot._tasks)
+                master.driver.run(lambda: machine.hold(now_ms(), 1))
+                health.follow(replace(health.config, replicas=replicas), None)
+                autopilot.tick(health.latest, master._eligibility)
+                assert not autopilot._tasks
+                master.driver.run(lambda: machine.release(now_ms(), 1))
+                await until(lambda wanted=replicas: sizes_of_groups(machine) == {wanted})
+            assert not autopilot.view.settings.is_on
+
+    run_steadily(scene())
+
+
+def sizes_of_groups(machine):
+    return {len(group.replicas) for group in machine.topology.groups}
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ from cluster.disk.topology_file import TOPOLOGY_FILE, load_topology
 from cluster.master.leading import Master
 from cluster.slave.process import Slave
 from cluster.slave.topology_gate import TopologyGate
+from quarkparsec.replication.placement.autopilot import Autopilot
 from quarkparsec.root.topology import Move, Topology
 from quarkparsec.wire.epoch import FromMaster
 from quarkparsec.wire.root_queries import TopologyChanged
@@ -70,6 +71,7 @@ def faults_of_growth(patch, folder, plant=lambda _: None):
     watch_master(patch, faults)
     watch_slaves(patch, faults, folder)
     plant(patch)
+    patch.setattr(Autopilot, "_resize", lambda *_: None)  # the configuration has one replica
 
     async def scene():
         async with running(make_identity(folder, min_epoch_ms=20)) as cluster:

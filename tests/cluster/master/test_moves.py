@@ -245,6 +245,7 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
         "quarkparsec.replication.moves.mover.MOVE_DEFERRAL_MS",
     ):
         monkeypatch.setattr(name, 1_000 * PATIENCE_S)
+    monkeypatch.setattr(Autopilot, "_resize", lambda *_: None)  # the configuration has one replica
 
     async def scene():
         identity = make_identity(tmp_path, min_epoch_ms=20)
@@ -263,26 +264,11 @@ def test_a_move_goes_on_after_its_shards_leader_was_deposed(tmp_path, monkeypatc
                 moves.begin(Move(2, NEW))
                 await until(lambda: CopyCaughtUp in held_back)
             monkeypatch.setattr(master._eligibility, "able", lambda _: {"slave-1"})
-            monkeypatch.setattr(moves, "fill_up", lambda _: False)
             master._failover._tick()  # it had stopped, for lack of replicas
             await until(lambda: cluster.holders[2] != "slave-0")
             await until(lambda: not moves.movers.under_way)
             assert [each.stage for each in moves.movers.statuses] == [MoveStage.DONE] * 2
             assert moves.movers.statuses[-1].move.source == "slave-1"
             assert master.machine.topology.groups[2].replicas == (NEW, "slave-1")
-
-    run_steadily(scene())
-
-
-def test_the_number_of_replicas_changes_only_while_no_shard_is_held(tmp_path: Path) -> None:
-    async def scene() -> None:
-        async with running(make_identity(tmp_path)) as cluster:
-            moves = cluster.master.moves
-            machine, driver = moves._machine, moves._driver
-            await until(lambda: all(shard.joined for shard in machine.shards))
-            driver.run(lambda: machine.hold(now_ms(), 1))
-            assert moves.fill_up(2) is False
-            driver.run(lambda: machine.release(now_ms(), 1))
-            assert moves.fill_up(2) is True
 
     run_steadily(scene())

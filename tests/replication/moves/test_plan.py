@@ -1,29 +1,11 @@
-"""Drains and growing groups keep the replicas of a shard on different hosts."""
+"""Drains keep the replicas of a shard on different hosts."""
 
 import pytest
 
 from quarkparsec.errors import Rejected
-from quarkparsec.replication.moves.plan import (
-    Fleet,
-    next_of_drain,
-    next_to_grow,
-)
-from quarkparsec.root.topology import Move, SlavePlace, Topology, alone
-from quarkparsec.types import ShardId
+from quarkparsec.replication.moves.plan import Fleet, next_of_drain
+from quarkparsec.root.topology import Move
 from tests.replication.moves.topologies import on_hosts, placed
-
-
-def test_a_shard_gets_its_next_replica_on_another_host_and_on_the_emptiest_slave() -> None:
-    slaves = (
-        SlavePlace("ann", "10.0.0.1", 1),
-        SlavePlace("abe", "10.0.0.1", 2),
-        SlavePlace("bob", "10.0.0.2", 1),
-    )
-    topology = Topology(1, slaves, alone(("ann", "ann")))
-    fleet = Fleet(topology, frozenset({"ann", "abe", "bob"}))
-    assert next_to_grow(fleet, 3) == Move(ShardId(0), "bob", is_more=True)
-    assert next_to_grow(fleet, 1) is None
-    assert next_to_grow(Fleet(topology, frozenset({"ann"})), 3) is None
 
 
 def without(topology, *away):
@@ -40,12 +22,6 @@ def test_a_drained_slave_gives_its_replica_to_its_own_host_or_waits_for_it():
 def test_the_slaves_of_a_lost_host_are_drained_without_waiting_for_each_other():
     topology = placed(on_hosts(2, 1, 2), ("a0", "b0", "c0"))
     assert next_of_drain(without(topology, "c0", "c1"), "c0").slave == "a1"
-
-
-def test_a_further_replica_waits_for_a_host_that_has_none():
-    topology = placed(on_hosts(2, 1, 1), ("a0", "b0"))
-    assert next_to_grow(without(topology, "c0"), 3) is None
-    assert next_to_grow(without(topology), 3).slave == "c0"
 
 
 def test_a_host_that_leaves_gets_nothing_of_its_own_slaves():

@@ -3,6 +3,7 @@
 import pytest
 
 from quarkparsec.replication.placement import planner
+from quarkparsec.root.topology import Move
 from quarkparsec.wire.autopilot import AutopilotSettings
 from tests.replication.moves.topologies import on_hosts
 from tests.simulation.placement.world import MB, Load, World
@@ -58,6 +59,72 @@ def test_a_paused_autopilot_does_nothing_and_catches_up_afterwards():
     assert not world.run(600)
     world.rearrange(world.topology.with_autopilot(AutopilotSettings(is_on=True)))
     assert world.run(10)
+
+
+def paused_with(replicas, *, wanted):
+    """Two shards on four hosts, under a master that has just started. A tick takes a second."""
+    world = World(FOUR, 2, replicas)
+    world.sizes, world.tick_s, world.replicas = [MB, MB], 1, wanted
+    world.rearrange(world.topology.with_autopilot(AutopilotSettings(is_on=False)))
+    return world
+
+
+@pytest.mark.parametrize(("replicas", "wanted", "steps"), [(1, 3, 4), (3, 1, 2)])
+def test_a_paused_autopilot_resizes_a_group_at_each_tick_from_its_third_second_on(
+    replicas, wanted, steps
+):
+    world = paused_with(replicas, wanted=wanted)
+    world.autopilot.give_way(0)
+    assert not world.run(2)
+    assert [len(world.run(1)) for _ in range(steps)] == [1] * steps
+    assert not world.run(60)
+    assert {len(group.replicas) for group in world.topology.groups} == {wanted}
+    assert all(world.autopilot.is_requested(step, world.topology) for step in world.steps)
+    assert not world.view.vacated
+
+
+def test_no_group_is_resized_until_every_shard_has_been_present_for_three_seconds():
+    world = paused_with(1, wanted=3)
+    world.down.add("b")
+    assert not world.run(60)
+    world.down.clear()
+    assert not world.run(2)
+    assert world.run(1)
+
+
+def test_a_resize_that_waits_for_an_absent_shard_hides_no_reason_to_wait():
+    world = settled(FOUR, 4, replicas=1)
+    world.replicas, world.down = 3, {"b"}
+    assert not world.run(200)
+    assert world.view.waiting == "b0 is disconnected, and will be replaced in 110 s"
+
+
+def test_groups_grow_one_copy_at_a_time_which_outlasts_its_master():
+    world = paused_with(1, wanted=3)
+    world.sizes = [5_000 * MB] * 2
+    assert len(world.run(50)) == 1
+    world.change_master()
+    assert not world.run(50)
+    assert len(world.run(400)) == 3
+    assert len(world.fetched) == 4
+
+
+def test_a_failed_growth_is_tried_again_after_three_seconds_and_nothing_is_balanced_meanwhile():
+    world = settled(FOUR, 4, replicas=1)
+    world.rearrange(world.topology.moved(Move(1, "a0")))
+    world.tick_s, world.replicas, world.broken = 1, 3, {"b0"}
+    actions = [step.action for step in world.run(40)]
+    assert actions == ["add a replica of shard 0 on b0"] * 10  # each copy fails after a second
+
+
+def test_a_growth_that_keeps_failing_holds_up_no_repair():
+    world = settled(FOUR, 4)
+    world.join(*on_hosts(1, 1, 1, 1, 1)[4:])
+    world.tick_s, world.replicas, world.broken = 1, 5, {"d0", "e0"}
+    world.down.add("b")
+    reasons = [step.reason for step in world.run(320)]
+    assert reasons.count("each shard should have 5 replicas") > 50
+    assert "b0 has been down for too long" in reasons
 
 
 def test_it_rests_after_an_operators_request():

@@ -17,7 +17,6 @@ from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.shape import RpcPorts
 from cluster.master.consensus.roster import Change, Roster
 from quarkparsec.errors import Rejected, Unavailable
-from quarkparsec.replication.moves.plan import next_to_grow
 from quarkparsec.replication.placement import control_plane as changes
 from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_plane import Member
@@ -53,6 +52,8 @@ class Hosts(World):
         self.walled = set()
         """The hosts whose firewalls let nobody in."""
         self.changes, self.concedes, self._later = [], False, deque()
+        self.attempts = []
+        """The steps of both planners in order, each with why it was refused, or ""."""
         super().__init__(self._first.places(), shards)
         self.sizes = [400 * MB] * shards
         self.switch_autopilot(is_on=is_on)
@@ -65,7 +66,7 @@ class Hosts(World):
     @roster.setter
     def roster(self, roster):
         self._roster, self.config = roster, roster.applied_to(self._first)
-        self._places = roster.control_plane(self.config)
+        self._places, self.replicas = roster.control_plane(self.config), self.config.replicas
 
     @property
     def is_running(self):
@@ -158,6 +159,10 @@ class Hosts(World):
             return forecast
         return None
 
+    def begin(self, step):
+        self.attempts.append((step, ""))
+        super().begin(step)
+
     def _hosts(self):
         return {gateway.host for gateway in self.config.gateways}
 
@@ -194,10 +199,6 @@ class Hosts(World):
         super()._tick()
         self._check_status()
         self._change_control_plane()
-        if not self.mover.under_way and (
-            move := next_to_grow(self.mover.fleet, self.config.replicas)
-        ):
-            self._carry_out(self.mover.begin(self._now_ms, move))
 
     def _run_launchers(self):
         """Without a majority, they can't read the roster, and run what their files say."""
@@ -279,10 +280,11 @@ class Hosts(World):
         try:
             self._make(change)
         except (Refused, Rejected) as refusal:
-            if not isinstance(change, changes.BeginMove | changes.MoveMaster):
-                self.autopilot.refused_control_plane(self._now_ms, change)
-                return
             error = str(refusal)
+        self.attempts.append((change, error))
+        if error and not isinstance(change, changes.BeginMove | changes.MoveMaster):
+            self.autopilot.refused_control_plane(self._now_ms, change)
+            return
         self.autopilot.changed_control_plane(self._now_ms, self.now_s, change, words, error)
         if not error:
             self.changes.append(change)

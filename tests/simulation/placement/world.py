@@ -11,6 +11,7 @@ from quarkparsec.primitives.effects import Tick
 from quarkparsec.replication.moves import states
 from quarkparsec.replication.moves.movers import Movers
 from quarkparsec.replication.placement.autopilot import Autopilot, Situation, Split
+from quarkparsec.replication.placement.planner import Shrink
 from quarkparsec.root.health import NOBODY, HealthTracker, ProcessId, Site
 from quarkparsec.root.load.minute import LastMinute
 from quarkparsec.root.states import Held, Rearranged
@@ -48,7 +49,7 @@ class World:
 
     def __init__(self, slaves, shards, replicas=3, max_shards=0, seed=0):
         self.chance, self.now_s = Random(seed), 0
-        self.topology = first_topology(slaves, shards, replicas)
+        self.topology, self.replicas = first_topology(slaves, shards, replicas), replicas
         self.sizes = [self.chance.randint(1, 600) * MB for _ in range(shards)]
         self.disks = defaultdict(lambda: 100_000 * MB)
         self.down, self.broken, self.load = set(), set(), Load()
@@ -103,6 +104,8 @@ class World:
         if isinstance(step, Split):
             self.sizes = [each // 2 for each in self.sizes] * 2
             self.rearrange(self.topology.divided())
+        elif isinstance(step, Shrink):
+            self.rearrange(self.topology.alone(step.shard_id))
         elif step.move.shard_id in self.topology.followed_by(step.move.slave):
             self.rearrange(self.topology.preferring(*step.move[:2]))
         else:
@@ -154,6 +157,8 @@ class World:
             self.topology,
             status,
             {*present},
+            self.replicas,
+            not {*present}.issuperset(self.topology.holders),
             bool(self.mover.under_way),
             moves=changes,
             delay=self.mover.delay(self._now_ms),
