@@ -23,6 +23,7 @@ from tests.system.processes.failover import (
     until_replaced,
 )
 from tests.system.processes.json_rpc import JsonRpc, Refused
+from tests.system.processes.operator import Operator
 from tests.system.processes.payers import pay
 from tests.system.processes.running_cluster import RunningCluster
 from tests.system.processes.running_gateway import running_gateway
@@ -132,6 +133,13 @@ def test_a_master_with_an_emptied_disk_is_complete_before_it_leads(
     assert JsonRpc(cluster.url).request("eth_getBlockByNumber", "0x1", False) == before
 
 
+def wait_for_groups_of(replicas: int, operator: Operator) -> None:
+    def sizes() -> set[int]:
+        return {len(shard["replicas"]) for shard in operator.request("admin_status")["shards"]}
+
+    wait_for(lambda: sizes() == {replicas}, f"a shard doesn't have {replicas} replicas")
+
+
 def test_one_master_becomes_three_and_then_one_again(tmp_path: Path) -> None:
     receipts: list[Any] = []
     for replicas in ("1", "3", "1"):
@@ -143,4 +151,5 @@ def test_one_master_becomes_three_and_then_one_again(tmp_path: Path) -> None:
                 assert w3.eth.get_transaction_receipt(receipt["transactionHash"]) == receipt
             names = {path.name for path in cluster.data_dir.glob("master-*")}
             assert len(names) == int(replicas)
+            wait_for_groups_of(int(replicas), Operator(cluster))
     assert len({receipt["blockNumber"] for receipt in receipts}) == len(receipts)
