@@ -300,9 +300,13 @@ class _Rules:
             and age_ms >= UNREACHED_LEARNER_MS
         ):
             return f"it {_UNREACHED}"
-        if age_ms >= self._timeout_ms(learner):
-            return "it didn't become healthy there in time; read its log, and check that host's firewall"
-        return None
+        if age_ms < self._timeout_ms(learner):
+            return None
+        if RemoveMember(self._members.get(learner.name, "")) in self._observed.refused_ms:
+            return "etcd didn't remove the old member in time; the leading master's log has the reason"
+        return (
+            "it didn't become healthy there in time; read its log, and check that host's firewall"
+        )
 
     def _blockers(self, learner: Learner) -> Iterator[RemoveMember | Wait]:
         """Yield a step for each etcd member that blocks adding `learner`: its removal if it may go, or else a `Wait`.
@@ -481,7 +485,7 @@ class _Rules:
             )
             if is_spare and snapshot.concessions_now.hosts:
                 yield Vacate(name)
-            yield Wait(f"no other host can take {name} as safely; add one")
+            yield self._why_no_host(f"no other host can take {name} as safely; add one", name)
         if names or host in self._control.strays:
             return
         if not slaves:
@@ -504,4 +508,11 @@ class _Rules:
                     f"you run {name} yourself, so it moves only if you retire or replace its host"
                 )
         if names := [name for name, host in places if not host or name in lost]:
-            yield Wait(f"no host is free for {', '.join(names)}")
+            listed = ", ".join(names)
+            yield self._why_no_host(f"no host is free for {listed}", listed)
+
+    def _why_no_host(self, reason: str, names: str) -> Wait:
+        """Return why the processes `names` can't move: `reason`, unless a host only backs off after a failed move."""
+        if self._observed.failed_hosts:
+            return Wait(f"the next move of {names} waits, because the last one has failed")
+        return Wait(reason)

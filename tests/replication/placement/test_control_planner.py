@@ -446,11 +446,11 @@ def test_a_move_whose_old_member_cannot_be_removed_is_abandoned():
     wait 60
         RemoveMember c (refused, 9x)
         RemoveMember d  # after 90 seconds of refusals
-        AbandonMove etcd-2 d: it didn't become healthy there in time; read its log, and check that host's firewall
+        AbandonMove etcd-2 d: etcd didn't remove the old member in time; the leading master's log has the reason
     status
         masters on a b c; etcd on a b c
         may lose hosts: 1
-        waiting: no other host can take etcd-2 as safely; add one
+        waiting: the next move of etcd-2 waits, because the last one has failed
     allow_removal c
     wait 160
         BeginMove etcd-2 d: its host is being retired
