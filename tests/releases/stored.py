@@ -93,6 +93,12 @@ The archives, each with its data format and its contents:
     877cefe-spreading-backup      a backup of that chain
     877cefe-spreading-continuous  its continuous backup, in plain files
     1d42f0a          13   a short chain with revision 7, which begins to collect its base fee, and splits
+    acd64ca          13   release 0.12.0: like `02827e8`, with revision 7, a collected base fee, and inclusion rows
+    acd64ca-backup   13   a backup of that chain
+    acd64ca-dev      13   like `02827e8-dev`
+    acd64ca-members  13   like `02827e8-members`
+    acd64ca-spreading         like `02827e8-spreading`
+    acd64ca-spreading-backup  like `02827e8-spreading-backup`
 """
 
 import json

@@ -198,7 +198,7 @@ def test_a_chain_of_a_release_goes_on(name, tmp_path):
         check_that_both_timelines_are_restored(source, then, last, tmp_path / "again")
 
 
-@pytest.mark.parametrize("name", ["02827e8-spreading"])
+@pytest.mark.parametrize("name", ["02827e8-spreading", "acd64ca-spreading"])
 def test_a_continuous_backup_of_a_release_is_continued_and_restored(name, tmp_path):
     data_dir, place = unpack(name, tmp_path), tmp_path / "continuous"
     then, identity = recorded(data_dir), ("--identity", tmp_path / "identity.txt")
