@@ -245,9 +245,8 @@ class Connection(asyncio.Protocol):
                 self._read(payload)
         except (InvalidInput, Rejected) as error:
             self._warn_of_bad_peer(str(error))
-            self._handshake_error = error.with_traceback(
-                None
-            )  # its frames would keep this connection
+            # The traceback's frames would keep this connection.
+            self._handshake_error = error.with_traceback(None)
             self.close()
 
     def connection_lost(self, exc: Exception | None) -> None:

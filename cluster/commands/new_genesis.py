@@ -442,9 +442,8 @@ def _set_fees(fields: dict[str, Any], options: dict[str, Any]) -> None:
     if options["collect_base_fee"]:
         fields["collect_base_fee"] = True
     elif options["collect_base_fee"] is False:
-        fields.pop(
-            "collect_base_fee", None
-        )  # without the field, earlier releases can read the file
+        # Without the field, earlier releases can read the file.
+        fields.pop("collect_base_fee", None)
 
 
 def _choose_coinbase(

@@ -36,9 +36,8 @@ async def recent_transactions(node: Node, head: RootBlock) -> list[int]:
     counts = [0.0] * head.shard_count
     for block in await node.root_blocks(sample):
         for shard_id in block.participants:
-            descendants = range(
-                shard_id, head.shard_count, block.shard_count
-            )  # its descendants after splits
+            # The shards that it has become by splits.
+            descendants = range(shard_id, head.shard_count, block.shard_count)
             for descendant in descendants:
                 counts[descendant] += block.summaries[shard_id].transaction_count / len(
                     descendants

@@ -496,9 +496,8 @@ class Master:
         before, self._slaves[name] = self._slaves.get(name), connection
         if before is not None:  # if its slave still runs, it has to reconnect
             before.close()
-        self._addresses.handle_disconnect(
-            name
-        )  # its last connection may not have been seen to end
+        # Its last connection may not have been seen to end.
+        self._addresses.handle_disconnect(name)
         self._meter.disconnects.setdefault(name, 0)
         log.info("%s connected", name)
         self.moves.slave_up(name)

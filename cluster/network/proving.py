@@ -203,9 +203,8 @@ class Prover:
     ) -> str | None:
         """Return how the node `other` contradicts `proven`, or None if it agrees."""
         _, latest = await self.prove_alone(other, None, wait_s=0)
-        latest.authority.check_is_current(
-            await self.highest()
-        )  # a deposed producer's blocks are no contradiction
+        # A deposed producer's blocks are no contradiction.
+        latest.authority.check_is_current(await self.highest())
         ours, theirs = proven.block.number, latest.block.number
         if (reason := proven.contradiction(latest)) or ours == theirs:
             return reason or None

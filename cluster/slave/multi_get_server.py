@@ -77,9 +77,8 @@ class _Leader:
             return None
         if (pending := self._shard.machine.pool.pending_nonce(user)) is not None:
             return pending if self._registry.pools.is_replicated() else None
-        latest = (
-            self._data.view()
-        )  # the txpool continues from it, whatever epoch the multi-get names
+        # The txpool continues from the latest state, whatever epoch the multi-get names.
+        latest = self._data.view()
         if (account := latest.account(user)) is None:
             return 0
         return account.nonce if latest.place.owns(account.shard_key) else None

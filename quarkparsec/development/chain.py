@@ -165,9 +165,8 @@ class DevChain:
         """Raise Rejected unless the rules admit `candidate`, and its target is under the key that it names."""
         transaction, shard_id = candidate.transaction, self.pools.shard_of(candidate)
         rules = self.pools.of_shard[shard_id].rules
-        check_admissible(
-            transaction, rules
-        )  # first, because a wrong chain id is the clearer error
+        # This comes first, because a wrong chain id is the clearer error.
+        check_admissible(transaction, rules)
         if transaction.to_key is not None:
             check_target(self._working(shard_id), transaction, rules.fork)
 

@@ -253,9 +253,8 @@ def _wanted_storage(
         )
     if wanted(ShardKey(account.get("shard_key", _read_key, int(address.shard_key)))):
         return _read_storage(account, track)
-    return (
-        {} if "code" in account.entries else None
-    )  # a contract's home needs a forwarding pointer
+    # A contract's home needs a forwarding pointer.
+    return {} if "code" in account.entries else None
 
 
 def write_account(entry: GenesisEntry) -> dict[str, object]:

@@ -272,10 +272,8 @@ class Housekeeper:
         full, timeline, last = self._findings.full, opened.number, opened.head.last.number
         if full is None:
             return
-        has_scanned, self._has_scanned = (
-            self._has_scanned,
-            False,
-        )  # a failure repeats the whole scan
+        # A failure repeats the whole scan.
+        has_scanned, self._has_scanned = self._has_scanned, False
         if not (has_scanned and _advance(self._recent)):
             self._recent = self._mend_blocks(timeline, full.block.number, last)
             while _advance(self._recent) and not has_scanned:

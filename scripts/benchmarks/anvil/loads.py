@@ -187,9 +187,8 @@ async def send_singly(
     ]
     meter, started = cpu_meter(node.processes), time.perf_counter()
     await asyncio.gather(*map(send, shares))
-    elapsed_s = (
-        time.perf_counter() - started
-    )  # the wait for anvil's next block would outweigh the sends
+    # The wait for anvil's next block would outweigh the sends.
+    elapsed_s = time.perf_counter() - started
     await _wait_for(client, streams[-1:])
     spent_s = sum(meter().values())
     await _wait_for(client, streams)  # another shard may be a block behind

@@ -173,9 +173,8 @@ class Decider:
 
     def _is_out_of_time(self, task: Task) -> bool:
         """Return whether the block has no time left for `task`. If it has, start timing the task."""
-        if (
-            task.kind is Kind.IN_TURN and task.has_missed
-        ):  # the escalation decides how often it runs
+        # The escalation decides how often its transactions run.
+        if task.kind is Kind.IN_TURN and task.has_missed:
             self._time.switch_to(task.kind)
             return False
         is_unpaid = task.is_likely_unpaid and not self._time.has_unpaid_time

@@ -150,8 +150,8 @@ class Scout:
         words = {
             key: (old, journal.word(key))
             for key, old in journal.originals.items()
-            if key[:RECIPIENT_BYTES]
-            not in children  # their words explain nothing about their addresses
+            # The children's words explain nothing about their addresses.
+            if key[:RECIPIENT_BYTES] not in children
         }
         keys = [call.to or call.sender, *children, *[need.key for need in needs]]
         # A pattern keeps the init codes, and a shard keeps thousands of patterns.
