@@ -108,9 +108,8 @@ def _record(directory: DataDirectory, follower: RosterFollower, new: NewHost) ->
     for process in (*change.slaves, *change.gateways):
         check_can_listen(process)
     roster = follower.roster.changed(config, {}, change)
-    if (
-        config.etcd is not None
-    ):  # otherwise there is only one master, and it couldn't read the request
+    # Without etcd, there is only one master, and it couldn't read the request.
+    if config.etcd is not None:
         roster = replace(roster, desired=roster.desired.with_joining(own))
     follower.write(roster)
     follower.save()

@@ -147,9 +147,8 @@ async def set_password_when_ready(console: Console, members: Sequence[EtcdMember
         except Unavailable:
             pass
         else:
-            if all(
-                has_data(member.folder) for member in members
-            ):  # until then, they need the mark
+            # The members need the mark until they have data.
+            if all(has_data(member.folder) for member in members):
                 break
         await asyncio.sleep(_RETRY_S)
     for mark in marks:

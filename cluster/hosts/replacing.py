@@ -55,9 +55,8 @@ def take_over(
     config = load_config(directory.config)
     if config.etcd is None:
         raise Rejected("this cluster has no replicas, so a lost host needs a backup")
-    if any(
-        (directory.path / name).exists() for name in processes_here(config)
-    ):  # it has run before
+    # These exist only if this host has run before.
+    if any((directory.path / name).exists() for name in processes_here(config)):
         if lost in hosts_of(config).values() and not is_ours(lost):
             raise _already_a_host(config)
         return

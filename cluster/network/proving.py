@@ -237,9 +237,8 @@ async def fetch_anchor(
         try:
             await _head(client, genesis)
             block = await _block_by_hash(client, block_hash)
-            if block is None and (
-                genesis.producer or trusted
-            ):  # the last block without members is never pruned
+            # The last block without members is never pruned.
+            if block is None and (genesis.producer or trusted):
                 _, taken = await learn_producers(client, Authority.first(genesis, trusted))
                 block = next(
                     (change.root for change in taken if change.root.hash == block_hash), None

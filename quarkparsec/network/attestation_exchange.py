@@ -63,9 +63,8 @@ class AttestationExchange:
     def request(self, now_ms: int) -> Attestations:
         """Return the next request, with the attestations that the source may lack."""
         offer = self._offer()
-        if (
-            self._has_failed
-        ):  # a source that started from an old copy must learn what its member has signed
+        # A source that started from an old copy must learn what its member has signed.
+        if self._has_failed:
             offer = list(dict.fromkeys([*self._certifier.latest(), *offer]))[:SHOWN_MAX]
         self._asked_ms, self._shown, self._has_failed = now_ms, set(offer), True
         self._wanted_after = self._certifier.wanted_after

@@ -127,9 +127,8 @@ class TrieWriter:
         if None in nodes:
             keys, rows = unpacked(forest.keys), self.rows
             missing = [index for index, node in enumerate(nodes) if node is None]
-            for index in sorted(
-                missing, key=keys.__getitem__
-            ):  # neighbours share a block on the disk
+            # Neighbours share a block on the disk.
+            for index in sorted(missing, key=keys.__getitem__):
                 nodes[index], origins[index] = rows.get(keys[index]) or self._read(keys[index]), 1
         wanted = forest.bring(msgpack.encode(nodes), bytes(origins))
         if wanted < 0:

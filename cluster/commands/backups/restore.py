@@ -212,9 +212,8 @@ def _print_next_steps(
 
 
 def _print_genesis(backup: BackupReader) -> None:
-    if (
-        backup.summary
-    ):  # a restore would use the summary instead of the file, so check that they agree
+    # A restore would use the summary instead of the file, so check that they agree.
+    if backup.summary:
         genesis_of(backup, untracked, checks_summary=True)
     for piece in backup.genesis_pieces():
         click.echo(piece, nl=False)

@@ -58,9 +58,8 @@ class SourceStore:
         encoded = msgspec.json.encode(find_sources(digest, texts))
         try:
             with self._lock:
-                if "metadata" not in (
-                    self.read(digest) or {}
-                ):  # releases before 0.7.0 left it out
+                # Releases before 0.7.0 left the metadata out.
+                if "metadata" not in (self.read(digest) or {}):
                     self._write(self._path(digest), encoded)
         except OSError as error:
             raise Unavailable(f"the sources can't be stored: {error.strerror}") from error

@@ -77,9 +77,8 @@ def run_call(frame: Frame, precompile: Precompile | None, *, pays: bool) -> VMEr
     if message.depth > _SHALLOW_CALLS_MAX:
         _allow_deep_calls()  # another package may have lowered the limit since, as jedi does
     try:
-        if pays and (
-            message.value or not frame.code
-        ):  # a value of 0 only matters to an empty account
+        # A value of 0 only matters to an empty account.
+        if pays and (message.value or not frame.code):
             pay(world, message.sender, message.storage_address, message.value)
         if precompile is not None:
             run_precompile(frame, precompile)
