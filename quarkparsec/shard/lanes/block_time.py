@@ -8,8 +8,8 @@ kind always begins, however slow the machine is. One that has begun runs to its 
 All shards wait for the slowest one. So the master decides in which epochs a shard executes heavy transactions, and
 which epochs have an escalation (`root.schedule`).
 
-No time is shorter than the chain's `min_epoch_ms`. Otherwise a shard would idle while transactions wait, and slower
-blocks would lower the rate.
+The budgets grow to the chain's `min_epoch_ms`, up to PACED_TIME_MS_MAX. Otherwise a shard would idle while
+transactions wait, and slower blocks would lower the rate.
 """
 
 from collections.abc import Iterator
@@ -34,6 +34,8 @@ budget. Lane 1, sums and tickets each have this much:
     sums     runs of debtors, and any after PAID_RUNS    such calls take tickets once they are unsettled, or wait for
                                                          the next block if they haven't run yet
     tickets  runs of calls with REPEATED_MISSES misses   such calls wait for the next block
+
+A call is *unsettled* if its runs keep giving other sums, or using other keys.
 """
 
 PLANNED_TIME_SHARE: Final = 0.8

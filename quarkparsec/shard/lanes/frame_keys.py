@@ -66,6 +66,7 @@ class FrameKeys:
             return frame_key  # a user has a separate account under each key
         if context.any_key and shard.is_portable(contract):
             return transaction.origin_key
+        # A delegation can change, so its key isn't cached.
         if not shard.is_delegated(contract):
             self._contract_keys[to] = contract.shard_key
         return contract.shard_key
@@ -80,8 +81,8 @@ class FrameKeys:
         stand.
 
         A run may stand if it had the required key, or if no key could change its result. `usual_key`: the
-        transaction's key in its sender's pool, if it is pinned to one. `lender` supplies copies of other shards'
-        accounts, as it did for the run. Raises KeysNeeded.
+        transaction's key in its sender's pool, if that is final (`Candidate.is_pinned`). `lender` supplies copies of
+        other shards' accounts, as it did for the run. Raises KeysNeeded.
         """
         state, context, had = self._draft.state, self._draft.context, self._draft.journal.frame_key
         if (
@@ -148,6 +149,7 @@ def likely_lookups(
         return ()
     if transaction.to_key is not None or requested_key(transaction) is not None:
         return ()
+    # `ContractKeys.choose` stops at the first address that decides the key, so later ones needn't be borrowed.
     needs, listed = [], contract_keys.listed(transaction.access_list)
     for recipient in (*listed, *keys.mentioned(to, transaction.data)):
         if recipient in block.everywhere or _is_built_in(recipient, block):

@@ -84,6 +84,7 @@ class Predictor:
             variants = self._variants.get(function[RECIPIENT_BYTES:])
             return variants[0] if variants else None, False
         special = (pattern.named and self._patterns.get(_name(call, pattern))) or pattern
+        # Only some paths of a function may show its conflict keys, so a pattern that has some wins.
         return special if special.conflict_names or not pattern.conflict_names else pattern, True
 
     def predict_all(self, calls: Sequence[Transaction], table: WordTable) -> list[Prediction]:
@@ -154,6 +155,7 @@ class Predictor:
         """Count a misprediction for `call`, which is about to run outside a leg of sums. If a study is due, profile
         the call on `table` and learn its pattern.
         """
+        # A table of words can't express creations, explicit shard keys or delegations.
         if (
             call.to is not None
             and call.from_key is None

@@ -203,8 +203,8 @@ class TransferLane:
     # --- the plan
 
     def _sort_row_credits(self) -> None:
-        """Group the block's row credits by destination. Each other shard that must take part as a witness gets at
-        least an empty list.
+        """Group the block's row credits by destination. Each other shard that must take part in the epoch
+        (`Worklist.witnesses`) gets at least an empty list.
         """
         lane_router = self._lane_router
         for key in sorted(self._work.witnesses):
@@ -219,6 +219,7 @@ class TransferLane:
         """Make the next version of the plan: undo the last one, debit all transfers that are valid, and return the
         credits to send.
         """
+        # A destination keeps the credits of the last version until it gets a new one, even an empty one.
         earlier = self._plan.keys() | self._row_credits.keys()
         journal = self._draft.journal
         if self._version:

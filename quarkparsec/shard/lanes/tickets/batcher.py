@@ -276,6 +276,7 @@ class Batcher:
                 while batch.calls.pop().task is not task:
                     pass
                 break
+            # Scout at least one call between two pauses, so that the batch always advances.
             if len(batch.unscouted) < count and self._pauses():
                 return False
             time.switch_to(task.kind)
@@ -312,6 +313,7 @@ class Batcher:
         loan = batch.loan or self._open_loan(batch, agent)
         self.is_paused, count = False, len(batch.calls)
         while batch.calls and not self._ends_early(batch):
+            # Try at least one call between two pauses, so that the batch always advances.
             if len(batch.calls) < count and self._pauses():
                 return False
             if not self._try(batch, batch.calls[0], agent, loan, wounds):
@@ -409,6 +411,7 @@ class Batcher:
         """Adapt the batch size, and commit `batch` if it has executed anything. Otherwise the next batch reuses
         the ticket.
         """
+        # Calls are left only if the batch has ended early.
         size = batch.executed + batch.missed_again if batch.calls else self._size
         self._size = min(BATCH_MAX, 2 * size)
         if batch.loan is None or not batch.executed:

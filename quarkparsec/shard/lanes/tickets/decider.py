@@ -153,7 +153,7 @@ class Decider:
         """Refuse `task` if its contract has another shard key than the task was sent under. Return whether it was
         refused.
         """
-        if task.submitted.usual_key is not None:
+        if task.submitted.usual_key is not None:  # its key is final (`Candidate.is_pinned`)
             return False
         key = self._work.keys.corrected_key(task.transaction, task.submitted.frame_key)
         if key != task.submitted.frame_key:

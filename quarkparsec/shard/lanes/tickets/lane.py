@@ -93,6 +93,7 @@ class TicketLane:
         self._route(self._submitter.submit(now_ms), inbox, outbox)
         while True:
             while inbox:
+                # A message may lend or change accounts here, so no execution leg may stay open (`decider`).
                 self._batcher.end_leg()
                 self._route(self._receive(*inbox.popleft()), inbox, outbox)
             self._route(self._broker.wake(now_ms) + self._submitter.submit(now_ms), inbox, outbox)

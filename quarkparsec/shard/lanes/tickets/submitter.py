@@ -104,7 +104,8 @@ class Submitter:
         """How many transactions of each kind a destination has executed for this shard."""
         self._escalating_senders: Final = deque[Recipient]()
         self._overflowed: Final[dict[Hash32, Candidate]] = {}
-        """The calls that have moved to this shard for this block, as they were before."""
+        """The calls that have *overflowed*, as they were before: they have moved to this shard for this block,
+        because their destination had no room."""
 
     def _enqueue_all(self) -> None:
         """Queue each sender of deferred transactions for its destination, or for the lock escalation. Ranked senders
@@ -303,7 +304,9 @@ class Submitter:
         return chosen
 
     def _moved_to(self, destination: ShardId, candidate: Candidate) -> Candidate:
-        """Return `candidate` as it is submitted to `destination`: under its sender's key, if it has overflowed."""
+        """Return `candidate` as it is submitted to `destination`: under its sender's key, if it has moved to this
+        shard (`_overflow`).
+        """
         if self._lane_router.destination_of(candidate) == destination:
             return candidate
         self._overflowed[candidate.transaction.hash] = candidate
@@ -333,7 +336,8 @@ class Submitter:
         """Return whether `candidate` may run in this shard instead of `destination`, whose block lacks the gas or
         the time for it.
 
-        That holds for a call of a factory (barred from sums) whose new contracts go to their homes, wherever it runs.
+        That holds for a call of a factory, which sums can't express (BARRED), if its new contracts go to their homes
+        wherever it runs.
         """
         call = candidate.transaction
         is_late = destination in self._busy and _is_plain_call(candidate)
@@ -374,8 +378,8 @@ class Submitter:
         known = _with_findings(candidate, refusal)
         if obstacle is Obstacle.NEEDS_TURN:
             known = known.after(Finding.DEFEATS_BATCHES)
-            # Only the first transaction of an escalation can suffer a setback. The others had only the time that was
-            # left.
+            # An escalation without progress (a *setback*) counts only for its first transaction. The others had only
+            # the time that was left.
             if sent.item.is_turn and not refusal.index:
                 known = _after_escalation(known, refusal.progress)
         elif obstacle is Obstacle.OUT_OF_TIME:
@@ -401,6 +405,7 @@ class Submitter:
 
 
 def _is_plain_call(candidate: Candidate) -> bool:
+    """Return whether `candidate` is a light call that isn't ranked."""
     return kind_by_gas(candidate.transaction.gas_limit) is _LIGHT and not candidate.stage
 
 
