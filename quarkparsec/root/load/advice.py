@@ -84,6 +84,7 @@ def report_load(
         limit, advice = _Analysis(busy, topology, spreads=spreads).verdict()
     if limit is Limit.GAS:  # waiting wallets poll, so full blocks keep gateways busy, too
         advice += _how_to_get_gas(rules)
+    # Gateways take the place of another limit only if they were saturated for half of the busy time.
     elif saturation and (limit is Limit.NOTHING or 2_000 * saturation.seconds >= busy.span_ms):
         limit, advice = Limit.GATEWAYS, _gateway_advice(saturation)
     unused = [slave.name for slave in topology.slaves if slave.name not in topology.holders]
@@ -162,6 +163,7 @@ class _Analysis:
         """Return the verdict if serial or unpredictable calls would keep the load from dividing among twice as many
         slaves, wherever their state is; else None."""
         found = find_bottleneck(self._busy, 2 * self._slave_count)
+        # A lender's limit depends on where the state is, and `_lender` judges that.
         if found is None or found.limit is Limit.LENDER:
             return None
         percent = round(100 * found.time_us / self._busy.time_us)

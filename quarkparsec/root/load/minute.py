@@ -41,13 +41,15 @@ class ContractSums:
 
     calls: int = 0
     hindered: int = 0
+    """How many of the calls had to run again."""
     time_us: int = 0
     away_us: int = 0
     """The time of the calls that ran outside their home shard."""
     shards: int = 0
     """A bit mask of the shards that ran any of the calls."""
     lone_us: int = 0
-    """The time of the calls without a shared slot whose block had no such call from another sender."""
+    """The time of the calls without a shared slot whose block had no such call from another sender, unless they can
+    run by sums."""
 
     def add(self, other: ContractSums) -> None:
         """Count further calls."""
@@ -76,6 +78,7 @@ class Period:
     serial_us: Counter[bytes] = field(default_factory=Counter)
     """The time of the calls that must run one after another, by the shared slot on which they depend."""
     holders: dict[bytes, bytes] = field(default_factory=dict)
+    """For each shared slot that is an entry of a mapping, the address that is its key."""
     ran_us: Counter[ShardId] = field(default_factory=Counter)
     """The calls' time, by the shard that ran them."""
     home_us: Counter[ShardId] = field(default_factory=Counter)

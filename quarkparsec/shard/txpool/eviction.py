@@ -26,7 +26,8 @@ from quarkparsec.types import Hash32, Recipient
 UNDERPRICED: Final = "transaction underpriced"
 
 _STALE_ENTRIES_MAX: Final = 1_024
-"""The heaps are dropped when each has more entries than this, plus three for each transaction. Two may be current."""
+"""The heaps are dropped when either has more entries than this, plus three for each transaction. Two may be
+current."""
 
 _Protection = tuple[bool, bool, int]
 """How well an account is protected from eviction, least first: has no queued transactions, has no unsecured ones,
@@ -54,6 +55,7 @@ def eviction_refusal(
     """
     if victim.queued:
         return None
+    # Evicting one of its own pending transactions would leave a gap before the new one.
     if victim is queue:
         return "txpool is full"
     if queue.is_delegated and queue.pending:

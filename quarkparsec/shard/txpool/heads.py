@@ -18,6 +18,7 @@ from quarkparsec.types import Hash32
 from quarkparsec.wire.epoch import Work
 
 _NONE, _PATIENT, _STUCK, _HEAVY, _READY = Work
+"""A *patient* head has a fee cap below the base fee, and a *stuck* one needs an absent shard."""
 
 _Counted = tuple[Pooled | None, Work, int, int, int]
 """What the index has recorded for a queue: its head, its kind of work, its half of the shard after a split, the

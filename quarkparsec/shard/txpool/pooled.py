@@ -91,9 +91,9 @@ def label_of(candidate: Candidate, rules: AdmissionRules) -> Label:
     """Return the label for the next run of `candidate`: the keys that it is expected to touch, or the whole shard.
 
     The label depends only on the candidate and `rules`. So it is a guess, and a wrong guess isn't punished: a
-    transaction that touches more keys is ordered again (R16), and so is a payment whose recipient turns out to be a
-    contract. As in Ethereum, an incomplete access list only costs more gas. A block may have time for only one run,
-    so a transaction that has missed keeps the whole shard as its label.
+    transaction that touches more keys is ordered again (rule R16 of `ordering`), and so is a payment whose recipient
+    turns out to be a contract. As in Ethereum, an incomplete access list only costs more gas. A block may have time
+    for only one run, so a transaction that has missed keeps the whole shard as its label.
     """
     transaction, runs_code = candidate.transaction, candidate.runs_code
     to = transaction.to

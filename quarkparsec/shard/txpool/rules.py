@@ -241,6 +241,7 @@ def is_raised(held: Transaction, transaction: Transaction, limits: Limits) -> bo
     return (
         transaction.max_fee_per_gas >= _bumped(held.max_fee_per_gas, percent)
         and transaction.max_priority_fee_per_gas >= _bumped(held.max_priority_fee_per_gas, percent)
+        # `_bumped` raises nothing if the price or the percentage is 0.
         and transaction.max_fee_per_gas > held.max_fee_per_gas
     )
 

@@ -5,6 +5,9 @@ The effective tip is the lower of the tip and of what the base fee leaves of the
 tips, and the other by fee caps, and neither order changes with the base fee. A head in the wrong heap ranks too high
 there, so it is moved when it reaches the top.
 
+An *offer* is a transaction that may be chosen next: the best head of a line, a ranked head, or the one behind a
+transaction that was chosen.
+
 A contract whose calls have once filled half a block gets lines of its own. So later blocks skip all of its calls at
 once to reach the others.
 """
@@ -31,7 +34,8 @@ _PAYMENT: Final = Kind.PAYMENT
 _IN_TURN: Final = Kind.IN_TURN
 
 _Entry = tuple[int, int, int, AccountQueue, Pooled]
-"""−(tip or fee cap), sequence number, stamp, queue, and its head. It is outdated if the queue has another stamp."""
+"""−(tip or fee cap), sequence number, stamp, queue, and its head. A queue gets a new *stamp*, a number, with each new
+head, which makes its earlier entries outdated."""
 
 _Taken = list[tuple[list[_Entry], _Entry]]
 """Entries that have left their heaps while a block is chosen, each with its heap."""
@@ -107,6 +111,7 @@ class TipOrder:
             )
         heapify(offers)
         gas_by_target, crowded = dict[Recipient | None, int](), set[AccountQueue]()
+        # With all the payments that it can take, a block has no gas for anything else.
         while offers and left[_PAYMENT]:
             _, sequence, queue, index, kind, line = offers[0]
             if not left[kind]:
