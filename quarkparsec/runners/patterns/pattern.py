@@ -208,6 +208,7 @@ class Pattern:
             if not any(fewer <= inputs for fewer in names):
                 names[inputs] = [use.account, *sorted(formulas.inputs(use.slot))]
         self.conflict_names = [*names.values()]
+        """For each name that `conflict_keys` returns, the formulas of its contract and of its arguments."""
 
 
 def _lacking(callees: Iterable[bytes], table: WordTable) -> set[bytes]:

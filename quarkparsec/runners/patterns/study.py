@@ -22,7 +22,8 @@ USES_MAX: Final = 128
 """The most keys in a pattern. Any others are only found by running the call."""
 
 PROBES_MAX: Final = 12
-"""How many of a call's words are tested for being conflict keys: enough for a swap over three pools."""
+"""How many of a call's words are tested for being conflict keys: enough for a swap over three pools. Each test is a
+*probe*, a run with that word altered."""
 
 _CALLS_BEFORE: Final = 4_099
 """A probe alters a word as much as this many calls would, which is about a busy epoch. A prime changes every
@@ -66,6 +67,7 @@ class Study:
             account, slot = finder.account(key[:RECIPIENT_BYTES]), Slot(key[RECIPIENT_BYTES:])
             amount = _amount(call, key, run.added[key]) if run.added.get(key) else None
             use = Use(account, finder.slot(slot) if slot else no_slot, amount)
+            # An empty slot at a hash that no formula explains is probably this call's alone.
             is_chance = formulas.is_constant(use.slot) and not (
                 is_variable(slot) or run.seen.get(key)
             )
@@ -85,6 +87,7 @@ class Study:
         """Return whether the amounts that the call adds depend on the word of `key`. To find out, rerun it as if many
         calls had each added `amount` to that word before, and compare with `run`."""
         other = self._run({key: _CALLS_BEFORE * amount})
+        # The sender's fee follows the gas used, which says nothing about the amounts, so it is left out.
         fee: dict[bytes, int] = {self._call.sender: 0}
         before, after = run.added | fee, other.added | fee
         if abs(amount) > COUNTER_STEP_MAX:

@@ -34,6 +34,7 @@ class WordRun(Struct, gc=False):
     seen: dict[bytes, int]
     added: dict[bytes, int]
     is_barred: bool
+    """Whether the call is invalid, or does something that the table can't express."""
 
 
 class WordRunner:
