@@ -7,9 +7,10 @@ the home.
 If a call names an account with an explicit shard key, it gets the user's account under that key. A contract is the
 same under every key.
 
-A spread contract appears as a plain contract, whose words come straight from the rows of its storage partitions. So a
-call reads none of the partitions' accounts, which nearly every block changes. A contract stays spread if the call
-overrides one of its partitions. So do the role lists, because permissions are read from their partitions.
+A spread contract is *joined*: it appears as a plain contract, whose words come straight from the rows of its storage
+partitions. So a call reads none of the partitions' accounts, which nearly every block changes. A contract stays
+spread if the call overrides one of its partitions. So do the role lists, because permissions are read from their
+partitions.
 """
 
 from collections.abc import Iterable

@@ -85,6 +85,7 @@ def answer_call(
         if isinstance(query, queries.ReadOnlyCall):
             return to_answer(journal, call(journal, message, block, out_of_time))
         if isinstance(query, queries.ListAccesses):
+            # A call that names no gas has the node's cap, which its sender may not afford.
             has_own_limit = message.gas_limit < chain.limits.call_gas
             access_list, result = list_accesses(
                 journal, message, block, out_of_time, buys_gas=has_own_limit
@@ -209,5 +210,6 @@ def to_answer(journal: Journal | None, result: CallResult) -> CallResponse:
         raise Rejected(f"the call returns more than {CALL_OUTPUT_BYTES_MAX} bytes")
     if result.error is None:
         return CallResponse(result.output, result.gas_used, "")
+    # A *stub* is a contract that the call couldn't use, because it lives under another key (`same_key`).
     stubs = [(contract, journal.key_of_code(contract)) for contract in result.stubs[:1] if journal]
     return CallResponse(result.output, result.gas_used, result.error, *stubs)

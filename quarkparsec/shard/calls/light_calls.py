@@ -1,7 +1,8 @@
 """Runs calls, estimates, access lists and simulations in a gateway, on the rows that it has fetched (`block_rows`).
 
 An *attempt* runs a query once. It returns the response if it has needed no guess, and otherwise the missing rows.
-Ordinary calls run in the host alone (`runners.evm.native.trials`), and all others on a journal, as in a sandbox.
+*Ordinary* calls use only words, codes, logs and precompiled contracts. They run in the native interpreter's *host*
+alone (`runners.evm.native.trials`), and all others on a journal, as in a sandbox.
 
 A call is *heavy* if an attempt takes too long, or does something that no clock can interrupt in time: it has a long
 input, fills a large memory, or calls a slow precompiled contract. Only heavy calls need a sandbox.
@@ -147,6 +148,7 @@ class Setting(NamedTuple):
     """The candidates for the block, as calls with fees and without fees see them."""
     gas_cap: int
     described: bytes
+    """`block`, encoded for the host."""
     world: World
 
 

@@ -171,7 +171,7 @@ class SandboxDone(msgspec.Struct, frozen=True, tag=True):
     response: SandboxResponse
     computed_ms: float
     walked: tuple[Recipient, ...] = ()
-    """The plain contracts that the task has walked (`state.walks`)."""
+    """The contracts that the task would read far more slowly if they were spread (`state.walks`)."""
 
 
 FromSandbox = SandboxReady | SandboxRead | SandboxDone

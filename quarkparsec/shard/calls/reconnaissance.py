@@ -44,6 +44,7 @@ def answer_in_sandbox(
     chain: ChainParameters, reader: StateReader, query: ExecutingQuery, start_timer: StartTimer
 ) -> SandboxResponse:
     """Run `query`, with reconnaissance if that can help. Raises Rejected, Elsewhere, Unavailable, PrunedHistory."""
+    # Only a gateway of release 0.11.0 sends several calls in one query. This answer postpones them all.
     if isinstance(query, ReadOnlyCall) and query.others is not None:
         return CallResponses([None] * (1 + len(query.others)))
     if not isinstance(query, CallQuery):  # a re-executed block has what it needs of other shards
@@ -59,7 +60,7 @@ def answer_in_sandbox(
         reader, is_reused = last[1], True
     else:
         epoch, used = kept.used.get(function) or (reader.epoch, {})
-        if epoch != reader.epoch:
+        if epoch != reader.epoch:  # rows that were read at this block are kept already
             reader.prefetch(used)
     earlier = len(reader.used)
     try:
@@ -131,6 +132,7 @@ class _Reconnaissance:
                 return answer
         plain, rows_before = _as_plain_call(query, self._chain.limits.call_gas), -1
         for _ in range(RECONNAISSANCE_RUNS_MAX):
+            # After a pass that has fetched nothing, the next would only repeat it.
             if not rows_before < len(rows) < PREFETCHED_ENTRIES_MAX or self._is_over():
                 break
             rows_before = len(rows)

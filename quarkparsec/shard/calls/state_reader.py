@@ -72,7 +72,8 @@ _REUSED_CODE_BYTES_MAX: Final = 2**20
 _SLOT_START: Final = len(STORAGE) + RECIPIENT_BYTES
 
 _UNTRUE_ROOTS: Final = (EMPTY_TRIE_ROOT, UNSEALED_ROOT)
-"""Forwarding pointers and joined predeploys show these, whatever their storage is."""
+"""Forwarding pointers show these, whatever their storage is. So do predeploys at a block before the migration that
+merged their storages."""
 
 
 class AskAny(Protocol):
@@ -124,7 +125,8 @@ class KeptRows:
         self.last: tuple[object, StateReader] | None = None
         """The reader of the last call, unless it holds much, and what a call must share with that to use it."""
         self.walked: Final[set[Recipient]] = set()
-        """The plain contracts that calls have walked (`state.walks`), until the slave is told."""
+        """The contracts that aren't spread, and that a call has *walked*: it has read many more filled slots than its
+        data can name (`state.walks`). They stay here until the slave is told."""
 
 
 class StateReader:

@@ -105,6 +105,7 @@ class _LaterChanges:
             if sender >= source:
                 self._gains[credit.recipient] += credit.amount
         self._transfers: Final[dict[Recipient, list[BodyEntry]]] = defaultdict(list)
+        # The block lists transfers shard after shard, so only those of a higher shard come later.
         for entry in block.transfers if shard_id > source else ():
             self._transfers[entry.sender].append(entry)
         self._counts: Final[Counter[Recipient]] = Counter()

@@ -172,7 +172,7 @@ class Erc7562(CallTracer):
 
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
         usage, stack = self._usages[-1], frame.stack
-        usage.has_steps |= frame.pc > 0
+        usage.has_steps |= frame.pc > 0  # it stays 0 in a contract in Lua
         usage.has_overflow = gas <= frame.gas and _memory_overflows(opcode, stack)
         self._count(usage, opcode, stack[-1] if stack else 0)
         if opcode in _WITH_OPERANDS:
@@ -182,6 +182,7 @@ class Erc7562(CallTracer):
         """Count `opcode` in `usage` unless it is ignored. If the previous opcode is only allowed before certain
         others, check it against `opcode`. `top` is the top word of the stack.
         """
+        # As in geth, the opcode before a RETURN or a REVERT isn't checked.
         if self._last is not None and opcode not in _RETURNS:
             _count_conditional(usage, *self._last, opcode)
         self._last = (opcode, top) if opcode in _CONDITIONAL else None

@@ -56,6 +56,7 @@ class Steps(Tracer):
 
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
         options = self.options
+        # `pc` is already past the instruction, so it is 0 only in a contract in another language.
         if not frame.pc or (options.limit and len(self._steps) >= options.limit):
             return
         view: dict[str, Any] = {

@@ -94,6 +94,7 @@ class VmTrace(Tracer):
 
     def before(self, frame: Frame, opcode: int, gas: int) -> None:
         call = self._open[-1]
+        # `pc` is already past the instruction, so it is 0 only in a contract in another language.
         if not (frame.pc and call.is_shown):
             return
         self._write(
