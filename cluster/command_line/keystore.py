@@ -18,6 +18,9 @@ from quarkparsec.errors import MALFORMED, InvalidInput
 SCRYPT_WORK_MAX: Final = 2**23
 """The highest scrypt cost n × r × p: four times geth's. It takes up to 1 GiB of memory, and some seconds."""
 
+SCRYPT_FACTOR_MAX: Final = 256
+"""The highest r, and the highest p. geth writes 8 for r, and 1 or 6 for p."""
+
 SCRYPT_BLOCKS_MAX: Final = 2_048
 """The highest r × p: forty times that of geth's light keystores. Whatever n is, scrypt first derives that many blocks
 from the password, in a time that grows with their square. These take half a second."""
@@ -28,8 +31,11 @@ SCRYPT_SALT_WORK_MAX: Final = 2**23
 PBKDF2_ROUNDS_MAX: Final = 10_000_000
 """The most PBKDF2 rounds: ten times what eth-keyfile writes. They take some seconds."""
 
-_USED_KEY_BYTES: Final = 32
+USED_KEY_BYTES: Final = 32
 """What a keystore uses of its derived key. The first bytes are the same for any `dklen`."""
+
+DERIVED_KEY_BYTES_MAX: Final = 64
+"""The highest `dklen`. It leaves room for a wallet that derives twice what it uses."""
 
 _HMAC_BLOCK_BYTES: Final = 64
 """HMAC-SHA256 replaces a longer key by its hash (RFC 2104)."""
@@ -40,12 +46,12 @@ _SECTION: Final = re.compile(rb'"crypto"(?=\s*:)', re.IGNORECASE)
 _Hex = Annotated[str, msgspec.Meta(pattern=r"^(0x)?([0-9a-fA-F]{2})+\Z")]
 _Hex16 = Annotated[str, msgspec.Meta(pattern=r"^(0x)?([0-9a-fA-F]{2}){1,16}\Z")]
 _Hex32 = Annotated[str, msgspec.Meta(pattern=r"^(0x)?[0-9a-fA-F]{64}\Z")]
-_Factor = Annotated[int, msgspec.Meta(ge=1, le=256)]
+_Factor = Annotated[int, msgspec.Meta(ge=1, le=SCRYPT_FACTOR_MAX)]
 
 
 class _KdfParameters(msgspec.Struct):
     salt: _Hex
-    dklen: Annotated[int, msgspec.Meta(ge=32, le=64)]
+    dklen: Annotated[int, msgspec.Meta(ge=USED_KEY_BYTES, le=DERIVED_KEY_BYTES_MAX)]
 
 
 class _ScryptParameters(_KdfParameters):
@@ -112,7 +118,7 @@ def decrypt(text: bytes, name: str, passwords: Iterable[bytes]) -> bytes:
         raise InvalidInput(f"{name} is a damaged or unsupported keystore: {error}") from None
     from eth_keyfile.keyfile import decode_keyfile_json  # it takes half a second to load
 
-    store.crypto.kdfparams.dklen = _USED_KEY_BYTES  # PBKDF2 repeats all rounds for further bytes
+    store.crypto.kdfparams.dklen = USED_KEY_BYTES  # PBKDF2 repeats all rounds for further bytes
     for password in map(_hmac_key, passwords):
         try:
             # Early versions of geth left out a key's leading zeros.

@@ -6,7 +6,7 @@ from typing import Final
 
 from cluster.limits import HTTP_CONNECTIONS_MAX, OPEN_FILES
 
-_FILES_PER_CONNECTION: Final = 2
+FILES_PER_CONNECTION: Final = 2
 """The other half is for databases, for other processes, and for a burst of connections before any is evicted."""
 
 
@@ -24,7 +24,7 @@ def allow_open_files() -> int:
 
 def allow_connections() -> int:
     """Raise the limit of open files, and return how many connections this process's public port may then have."""
-    return min(HTTP_CONNECTIONS_MAX, allow_open_files() // _FILES_PER_CONNECTION)
+    return min(HTTP_CONNECTIONS_MAX, allow_open_files() // FILES_PER_CONNECTION)
 
 
 def few_connections_warning() -> str | None:

@@ -33,7 +33,7 @@ ENTRIES_MAX: Final = 200_000
 """Databases of that size have some 30,000 files."""
 HEADER_BYTES_MAX: Final = 2**16
 """The names and attributes of one entry. tarfile reads as many of them into memory as the archive announces."""
-_SMALL_FILES: Final = bounded.FileKind("a bundle's files beside its genesis file", 128 * 2**20)
+SMALL_FILES: Final = bounded.FileKind("a bundle's files beside its genesis file", 128 * 2**20)
 """Twice the longest list of withdrawn tokens."""
 
 
@@ -156,16 +156,16 @@ def _extract(stream: _Inflater) -> dict[str, bytes]:
             file = archive.extractfile(entry) if entry.isfile() else None
             if file is not None and _FILES.fullmatch(name):
                 kind, stream.allowance = _kind_of(name), entry.size
-                small_bytes += (entry.size + len(name)) * (kind is _SMALL_FILES)
-                bounded.check_size(name, small_bytes if kind is _SMALL_FILES else entry.size, kind)
+                small_bytes += (entry.size + len(name)) * (kind is SMALL_FILES)
+                bounded.check_size(name, small_bytes if kind is SMALL_FILES else entry.size, kind)
                 files[name] = bounded.read_stream(file, name, kind)
             archive.members.clear()  # type: ignore[attr-defined]  # tarfile would keep every header
             stream.allowance = HEADER_BYTES_MAX
-    stream.allowance = _SMALL_FILES.bytes_max
+    stream.allowance = SMALL_FILES.bytes_max
     while stream.read(io.DEFAULT_BUFFER_SIZE):
         pass  # gzip's checksum is at the end
     return files
 
 
 def _kind_of(name: str) -> bounded.FileKind:
-    return bounded.GENESIS_TEXT if name.startswith("genesis.") else _SMALL_FILES
+    return bounded.GENESIS_TEXT if name.startswith("genesis.") else SMALL_FILES

@@ -37,7 +37,10 @@ INLINE_ROOTS_MAX: Final = 4
 """Root blocks that are read on the event loop instead of in a thread, for a follower that keeps up."""
 
 HEAVY_READS_MAX: Final = 16
-"""Reads that wait for the thread. They are for followers that catch up, and take at most a third of the time."""
+"""Reads that wait for the thread. They are for followers that catch up."""
+
+HEAVY_READ_REST_FACTOR: Final = 2
+"""The pause after such a read, as a multiple of its duration. So they take at most a third of the time."""
 
 RETIRE_RETRY_S: Final = 10
 """The pause after a former key's remote signer has failed."""
@@ -71,7 +74,9 @@ class Signing:
         self._store: Final = store
         self._rule_orders: Final = rule_orders
         self._thread: Final = ThreadPoolExecutor(1, "signing")
-        self._throttle: Final = Throttle(HEAVY_READS_MAX, 2, "too many followers are catching up")
+        self._throttle: Final = Throttle(
+            HEAVY_READS_MAX, HEAVY_READ_REST_FACTOR, "too many followers are catching up"
+        )
         self._retiring: asyncio.Task[None] | None = None
         """The task that signs the remaining blocks of former producer keys, so that those keys can be deleted."""
         self._retiring_inputs: object = None

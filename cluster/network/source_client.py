@@ -37,7 +37,7 @@ ANSWER_BYTES_MAX: Final = 8 * 2**20
 ANSWER_TIMEOUT_MS: Final = 10_000
 """The time for one answer, beyond the time that the source was asked to wait. That allows 3 Mbit/s."""
 
-_ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
+ANSWER_LIMITS: Final = USUAL_LIMITS._replace(values_max=ANSWER_BYTES_MAX // 8)
 """Most of a long answer is Base64 or hexadecimal. Its size is limited while it arrives."""
 
 TEXT_CHARACTERS_MAX: Final = 300
@@ -311,7 +311,7 @@ async def _refuse_redirects(
 
 def _decode[Result](text: bytes, kind: type[Result]) -> Result:
     try:
-        return read_typed_json(text, kind, _ANSWER_LIMITS)
+        return read_typed_json(text, kind, ANSWER_LIMITS)
     except MALFORMED as error:
         raise Unavailable(f"its answer is malformed: {printable(str(error))}") from error
 

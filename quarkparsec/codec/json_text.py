@@ -48,13 +48,13 @@ GENESIS_LIMITS: Final = JsonLimits(4 * 2**30, 2**25)
 """Enough bytes for thirty million accounts, and enough values for a file of 512 MB. `genesis_limits` allows more
 values in a longer file."""
 
-_BYTES_PER_VALUE: Final = 16
+BYTES_PER_VALUE: Final = 16
 """The fewest bytes per value in a large genesis file, whose values are named by addresses and slots."""
 
 
 def genesis_limits(text: bytes) -> JsonLimits:
     """Return the limits for parsing the genesis file `text`. The number of values grows with its size."""
-    values_max = max(GENESIS_LIMITS.values_max, len(text) // _BYTES_PER_VALUE)
+    values_max = max(GENESIS_LIMITS.values_max, len(text) // BYTES_PER_VALUE)
     return GENESIS_LIMITS._replace(values_max=values_max)
 
 

@@ -24,7 +24,7 @@ from quarkparsec.limits import CHOSEN_TIME_S_MAX, STATE_DUMP_BYTES_MAX
 from quarkparsec.types import Slot, home_key
 from quarkparsec.wire.development import AccountChange, LoadState
 
-_LIMITS: Final = JsonLimits(STATE_DUMP_BYTES_MAX, STATE_DUMP_BYTES_MAX // 8)
+DUMP_LIMITS: Final = JsonLimits(STATE_DUMP_BYTES_MAX, STATE_DUMP_BYTES_MAX // 8)
 """A field of a dump takes more than eight bytes."""
 
 
@@ -43,9 +43,9 @@ async def load_state(dev_api: DevApi, order: LoadState) -> bool:
 
 def parse_dump(value: object) -> LoadState:
     """Read what anvil_dumpState has returned, here or in anvil. Raises InvalidInput."""
-    text = unpacked_json(parse_bytes(value), _LIMITS.bytes_max)
+    text = unpacked_json(parse_bytes(value), DUMP_LIMITS.bytes_max)
     try:
-        dump = Fields(load_object(text, _LIMITS))
+        dump = Fields(load_object(text, DUMP_LIMITS))
         if "accounts" not in dump.entries:
             raise dump.error("accounts", "this field is missing")
         accounts, head = dump.inner("accounts"), head_of_dump(dump)
