@@ -7,7 +7,7 @@ import click
 
 from cluster import ROOT
 from cluster.command_line.command import Command
-from references import commands, files, methods, monitoring
+from references import commands, files, limits, methods, monitoring
 from references.markdown import with_parts
 from references.python_names import python_names
 
@@ -18,10 +18,29 @@ WRITERS: Final[Mapping[str, Mapping[str, Callable[[], str]]]] = {
         "lifetimes": commands.lifetimes,
         "commands": commands.details,
     },
-    "docs/reference/dev-methods.md": {"methods": methods.development_methods},
+    "docs/reference/dev-methods.md": {
+        "methods": methods.development_methods,
+        "limits": limits.development,
+    },
     "docs/reference/genesis.md": {"fields": files.genesis_fields},
     "docs/reference/json-rpc.md": {"methods": methods.public_methods},
-    "docs/reference/limits.md": {"limits": files.operator_limits},
+    "docs/reference/limits.md": {
+        "limits": files.operator_limits,
+        "geth-flags": limits.geth_flags,
+        "rate-limiter": limits.rate_limiter,
+        "connections": limits.connections,
+        "compression": limits.compression,
+        "long-blocks": limits.long_blocks,
+        "transactions": limits.transactions,
+        "backpressure": limits.backpressure,
+        "calls": limits.calls,
+        "searches": limits.searches,
+        "websockets": limits.websockets,
+        "followers": limits.followers,
+        "backups": limits.backups,
+        "files": limits.files,
+        "json-texts": limits.json_texts,
+    },
     "docs/reference/metrics.md": {"metrics": monitoring.metrics},
     "docs/reference/python.md": {"names": python_names},
     "docs/runbook/README.md": {"entries": monitoring.runbook_entries},

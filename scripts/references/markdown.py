@@ -5,6 +5,7 @@ Such a part stands between `<!-- generated: NAME -->` and `<!-- /generated -->`.
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from textwrap import dedent
 from typing import Final
 
 from quarkparsec.errors import InvalidInput
@@ -27,6 +28,11 @@ def table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
         for row in (headings, *rows)
     )
     return f"{head}{'|---' * len(headings)}|\n{''.join(lines)}"
+
+
+def unwrapped(text: str) -> str:
+    """Return an indented block of `text` without its margin. A line that is indented further joins the one before."""
+    return re.sub(r"\n +", " ", dedent(text)).lstrip()
 
 
 def headings(page: str, level: int) -> list[str]:

@@ -5,11 +5,13 @@ from importlib import import_module
 
 import msgspec
 import pytest
+from references import limits, units
 from references.command import WRITERS
 from references.files import struct_table
-from references.markdown import PART, escaped, table, with_parts
+from references.markdown import PART, escaped, table, unwrapped, with_parts
 
 from cluster import ROOT
+from cluster.disk import bounded
 from quarkparsec.errors import InvalidInput
 
 pytestmark = pytest.mark.quick
@@ -41,6 +43,53 @@ def test_a_page_that_has_lost_its_marks_is_refused():
 def test_help_text_cannot_break_a_table():
     written = table(["a"], [[escaped("x|y\n   *: <all> `<*>`")]])
     assert written == "| a |\n|---|\n| x\\|y \\*: \\<all> `<*>` |\n"
+
+
+def test_a_line_that_is_indented_further_continues_its_row():
+    text = "\n    | a |\n        b |\n    | c |\n\n    d\n  "
+    assert unwrapped(text) == "| a | b |\n| c |\n\nd\n"
+
+
+@pytest.mark.parametrize(
+    ("spell", "number", "text"),
+    [
+        (units.size, 60_000_000, "60 MB"),
+        (units.size, 2**20, "1 MiB"),
+        (units.size, 2**20 + 1, "1,048,577 bytes"),
+        (units.time, 120_000, "2 min"),
+        (units.time, 1_500, "1,500 ms"),
+        (units.seconds, 3_600, "1 h"),
+        (units.power, 2**40, "2^40"),
+        (units.power, 1_025, "1,025"),
+    ],
+)
+def test_a_number_gets_a_fitting_unit_and_is_never_rounded(spell, number, text):
+    assert spell(number) == text
+
+
+@pytest.mark.parametrize(
+    ("name", "constant"),
+    [
+        ("docs/reference/limits.md", "cluster.limits.HTTP_KEEPALIVE_MS"),
+        ("docs/reference/limits.md", "quarkparsec.jsonrpc.limits.MEMORY_BUDGET_BYTES"),
+        ("docs/reference/dev-methods.md", "quarkparsec.limits.MINED_BLOCKS_MAX"),
+    ],
+)
+def test_a_page_is_out_of_date_once_a_limit_changes(name, constant, monkeypatch):
+    page = (ROOT / name).read_text()
+    before = with_parts(page, WRITERS[name])
+    module, _, attribute = constant.rpartition(".")
+    monkeypatch.setattr(constant, getattr(import_module(module), attribute) + 1)
+    assert with_parts(page, WRITERS[name]) != before
+
+
+@pytest.mark.parametrize(
+    "name", [name for name, kind in vars(bounded).items() if isinstance(kind, bounded.FileKind)]
+)
+def test_every_kind_of_file_has_a_row_with_its_own_limit(name, monkeypatch):
+    kind = getattr(bounded, name)
+    monkeypatch.setattr(bounded, name, kind._replace(bytes_max=123))
+    assert re.search(rf"\n\| {kind.name}[ ,][^|]*\| 123 bytes", limits.files())
 
 
 class Explained(msgspec.Struct):

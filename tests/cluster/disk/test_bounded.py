@@ -1,4 +1,4 @@
-"""Files are read up to their limits, which the manual states."""
+"""Files are read up to their limits."""
 
 import gzip
 import io
@@ -10,14 +10,11 @@ from random import Random
 import pytest
 from click.testing import CliRunner
 
-from cluster import ROOT
 from cluster.access.certificates import client_context, load_client_certificate
 from cluster.commands.entry import main
 from cluster.commands.members.approving import read_proposal, read_signature
 from cluster.disk import bounded
 from quarkparsec.errors import InvalidInput
-
-KINDS = [value for value in vars(bounded).values() if isinstance(value, bounded.FileKind)]
 
 
 @pytest.fixture(params=["a sparse file", "a device"])
@@ -44,13 +41,6 @@ def test_long_json_is_read_in_any_encoding(encoding):
     text = f'"{Random(0).randbytes(2**20).hex()}"'
     given = gzip.compress(text.encode(), 1) if encoding == "gzip" else text.encode(encoding)
     assert bounded.read_stream(io.BytesIO(given), "input", bounded.GENESIS_TEXT) == given
-
-
-@pytest.mark.parametrize("kind", KINDS, ids=lambda kind: kind.name)
-def test_the_manual_states_a_limit(kind):
-    page = (ROOT / "docs/reference/limits.md").read_text()
-    number, unit = re.search(rf"\n\| {kind.name}[ ,][^|]*\| (\d+) ([MG])iB", page).groups()
-    assert int(number) << {"M": 20, "G": 30}[unit] == kind.bytes_max
 
 
 @pytest.mark.slow
