@@ -17,6 +17,7 @@ WRITERS: Final[Mapping[str, Mapping[str, Callable[[], str]]]] = {
         "overview": commands.overview,
         "lifetimes": commands.lifetimes,
         "commands": commands.details,
+        "shared-options": commands.shared_options,
     },
     "docs/reference/dev-methods.md": {
         "methods": methods.development_methods,

@@ -3,20 +3,23 @@
 import re
 from importlib import import_module
 
+import click
 import msgspec
 import pytest
 from references import limits, units
 from references.command import WRITERS
 from references.files import struct_table
-from references.markdown import PART, escaped, table, unwrapped, with_parts
+from references.markdown import PART, anchor, escaped, table, unwrapped, with_parts
 
 from cluster import ROOT
+from cluster.commands.entry import main
 from cluster.disk import bounded
 from quarkparsec.errors import InvalidInput
 
 pytestmark = pytest.mark.quick
 
 PYTHON_PAGE = (ROOT / "docs/reference/python.md").read_text()
+COMMANDS_PAGE = (ROOT / "docs/reference/commands.md").read_text()
 
 
 @pytest.mark.parametrize("name", WRITERS)
@@ -90,6 +93,68 @@ def test_every_kind_of_file_has_a_row_with_its_own_limit(name, monkeypatch):
     kind = getattr(bounded, name)
     monkeypatch.setattr(bounded, name, kind._replace(bytes_max=123))
     assert re.search(rf"\n\| {kind.name}[ ,][^|]*\| 123 bytes", limits.files())
+
+
+def commands_of(group, prefix):
+    context = click.Context(group)
+    for name in group.list_commands(context):
+        command = group.get_command(context, name)
+        yield f"{prefix} {name}", command
+        if isinstance(command, click.Group):
+            yield from commands_of(command, f"{prefix} {name}")
+
+
+def rows_in(heading):
+    """The section of the page on commands that has this anchor, and its options as flags, meaning and default."""
+    sections = re.split(r"^#{2,3} ", COMMANDS_PAGE, flags=re.MULTILINE)
+    (section,) = [each for each in sections if anchor(each.partition("\n")[0]) == heading]
+    rows = re.findall(r"^\| (`-.*?) \| (.*) \| (.*) \|$", section, re.MULTILINE)
+    return section, [(flags_in(names), *rest) for names, *rest in rows]
+
+
+def flags_in(text):
+    return re.findall(r"`(-[\w.-]+)`", text)
+
+
+def options_found_from(name):
+    """The rows that a reader finds in a command's section, and behind its links to shared options."""
+    section, found = rows_in(anchor(name))
+    for target, listed in re.findall(r"^- \[.+\]\(#(.+)\): (.+)", section, re.MULTILINE):
+        linked = [row for row in rows_in(target)[1] if row[0][0] in flags_in(listed)]
+        assert sorted(flag for row in linked for flag in row[0]) == sorted(flags_in(listed))
+        found += linked
+    return found
+
+
+def letters(text):
+    return re.sub(r"\W", "", text)
+
+
+def test_every_option_is_found_once_from_its_command_with_its_own_help_and_default():
+    for name, command in commands_of(main, "quarkparsec"):
+        context = click.Context(command, show_default=True)
+        options = {
+            (*option.opts, *option.secondary_opts): option
+            for option in command.params
+            if isinstance(option, click.Option) and not option.hidden
+        }
+        found = options_found_from(name)
+        assert sorted(tuple(flags) for flags, _, _ in found) == sorted(options), name
+        for flags, meaning, default in found:
+            option = options[tuple(flags)]
+            shown = (
+                "required"
+                if option.required
+                else option.get_help_extra(context).get("default", "")
+            )
+            assert letters(meaning).startswith(letters(option.help)), (name, flags)
+            assert letters(default) == letters(shown), (name, flags)
+
+
+def test_no_option_is_described_twice_in_the_same_words():
+    rows = re.findall(r"^\| `-.*", COMMANDS_PAGE, re.MULTILINE)
+    assert rows
+    assert [row for row in rows if rows.count(row) > 1] == []
 
 
 class Explained(msgspec.Struct):
