@@ -240,7 +240,7 @@ RESEND_MS: Final = 1_000
 is no hurry."""
 
 BLOCK_CANDIDATES_MAX: Final = 8_192
-"""Transactions that one block may try. More would not fit in BLOCK_TIME_MS."""
+"""Transactions of one kind, such as payments, that a block may try. More would not fit in BLOCK_TIME_MS."""
 
 # --- searches
 

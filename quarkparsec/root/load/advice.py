@@ -41,6 +41,9 @@ IDLE_CORES_MIN: Final = 0.25
 PAYMENTS_PER_S_MIN: Final = 20
 """Fewer payments don't keep a slave busy. If the cores are busy anyway, something else uses them."""
 
+USEFUL_CORES: Final = 0.8
+"""A further slave needs this much of a core."""
+
 NEARLY_ALL: Final = 0.8
 """If this share of a slave's work can't leave it, moving the rest gains less than borrowing costs."""
 
@@ -132,7 +135,7 @@ class _Analysis:
         self._is_pressed: Final = used >= (
             STARVED_CORES if idle < IDLE_CORES_MIN else PRESSED_CORES
         )
-        self._has_core: Final = total >= self._slave_count + NEARLY_ALL
+        self._has_core: Final = total >= self._slave_count + USEFUL_CORES
         """Whether one more slave would have a core."""
 
     def verdict(self) -> _Verdict:
