@@ -11,10 +11,9 @@ import asyncio
 import time
 from collections.abc import Awaitable, Callable
 from functools import partial
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
-from cluster.access.rpc_client import RpcClient
-from cluster.commands.loadtest.signing import Signed
+from cluster.commands.loadtest.signing import DynamicFeeTransaction, Signed
 from quarkparsec.codec import rlp
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import Rejected, Unavailable
@@ -33,15 +32,24 @@ RETRY_WAITS_S: Final = (0.15, 0.3, 0.6, 1.2, 2.4, 4.8)
 ESTIMATE_FACTOR_MAX: Final = 2
 """An estimate may be so many times a gas limit that is known to be enough. Nodes add margins of their own."""
 
+BASE_FEE_FACTOR: Final = 2
+"""A fee cap is the tip and so many times the latest base fee, as in ethers."""
+
 _TRANSFER: Final = bytes.fromhex("a9059cbb")
 _BALANCE_OF: Final = "0x70a08231"
 """The selectors of ERC-20's `transfer` and `balanceOf`."""
 
 
+class Caller(Protocol):
+    """What a provider needs of a JSON-RPC client."""
+
+    async def call(self, method: str, *params: Any) -> Any: ...
+
+
 class Provider:
     """The connection of any number of wallets to a node. With `slowdown`, all its waits are so many times longer."""
 
-    def __init__(self, client: RpcClient, slowdown: float = 1) -> None:
+    def __init__(self, client: Caller, slowdown: float = 1) -> None:
         self.retries = 0
         """How many reads were repeated."""
         self._client: Final = client
@@ -56,22 +64,41 @@ class Provider:
 
         It is signed already, so that signing doesn't limit the load. Raises Rejected if the answers contradict it.
         """
-        call, owner = self._read, data(sender)
         _, nonce, _, _, gas_limit, to, value, calldata = _fields_of(signed)
+        number = int.from_bytes
+        await self._ask(sender, number(nonce), number(gas_limit), to, number(value), calldata)
+
+    async def fill(self, sender: Recipient, draft: DynamicFeeTransaction) -> DynamicFeeTransaction:
+        """Return `draft` with the fees and the gas limit that the node suggests. Raises Unavailable.
+
+        Raises Rejected if the answers contradict its nonce, or its gas limit, which is known to be enough.
+        """
+        block, tip, estimate = await self._ask(
+            sender, draft.nonce, draft.gas_limit, draft.to, draft.value, draft.data
+        )
+        fee_cap = BASE_FEE_FACTOR * int(block["baseFeePerGas"], 16) + tip
+        return draft._replace(tip=tip, fee_cap=fee_cap, gas_limit=estimate)
+
+    async def _ask(
+        self, sender: Recipient, nonce: int, gas_limit: int, to: bytes, value: int, calldata: bytes
+    ) -> tuple[Any, int, int]:
+        """Make a wallet's reads for a transaction. Returns the latest block, the tip and the estimate of its gas."""
+        call, owner = self._read, data(sender)
         if calldata.startswith(_TRANSFER):
             question = {"to": data(to), "data": _BALANCE_OF + sender.hex().zfill(64)}
             await call("eth_call", question, "latest")
         else:
             await call("eth_getBalance", owner, "latest")
         pending = int(await call("eth_getTransactionCount", owner, "pending"), 16)
-        if pending != int.from_bytes(nonce):
-            raise Rejected(f"the pending nonce is {pending}, not {int.from_bytes(nonce)}")
-        await self._latest.result()
-        await call("eth_maxPriorityFeePerGas")
-        request = {"from": owner, "to": data(to), "value": hex(int.from_bytes(value))}
+        if pending != nonce:
+            raise Rejected(f"the pending nonce is {pending}, not {nonce}")
+        block = await self._latest.result()
+        tip = int(await call("eth_maxPriorityFeePerGas"), 16)
+        request = {"from": owner, "to": data(to), "value": hex(value)}
         estimate = int(await call("eth_estimateGas", request | {"data": data(calldata)}), 16)
-        if estimate > ESTIMATE_FACTOR_MAX * int.from_bytes(gas_limit):
+        if estimate > ESTIMATE_FACTOR_MAX * gas_limit:
             raise Rejected(f"the estimate of {estimate} gas is far more than the call needs")
+        return block, tip, estimate
 
     async def wait_for_receipt(self, signed: Signed) -> dict[str, Any]:
         """Return the receipt of `signed`, however long that takes. Raises Rejected, Unavailable."""

@@ -73,6 +73,19 @@ def test_a_wallet_reads_its_balance_its_nonce_the_fees_and_an_estimate(value, ca
     ]
 
 
+def test_a_draft_is_filled_from_the_answers_to_the_same_requests():
+    answers = {
+        "eth_getBlockByNumber": {"baseFeePerGas": "0x64"},
+        "eth_maxPriorityFeePerGas": "0x7",
+    }
+    filling, preparing = (Node(eth_estimateGas=hex(GAS - 1), **answers) for _ in range(2))
+    draft = DynamicFeeTransaction(1, NONCE, 1, 2, GAS, TO, 5)
+    filled = asyncio.run(Provider(filling).fill(WALLET.recipient, draft))
+    assert filled == draft._replace(tip=7, fee_cap=207, gas_limit=GAS - 1)
+    prepare(preparing, WALLET.sign(draft))
+    assert filling.calls == preparing.calls
+
+
 def test_wallets_share_the_latest_block_and_nothing_else():
     prepare(node := Node(), signed(), wallets=10, slowdown=1e6)
     counts = Counter(method for method, *_ in node.calls)
