@@ -1,8 +1,10 @@
 """Long runs at a fixed rate, to see whether anything grows or gets lost.
 
-visitors       the clients: their transactions and reads
+visitors       the clients: wallets and an indexer
+connections    how they reach a gateway
 ledger         records the answers that the clients got, and checks that they stay true
 samples        the processes' memory and open files, and whether those are flat
+cost           the node's CPU time, and whether that of a transaction keeps rising
 command        the run on one machine, with a split in its middle
 consortium     a producer on three hosts, three members, and a host for the restored backup
 disks          disk images that fill up, turn read-only or hang

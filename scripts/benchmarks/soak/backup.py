@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from benchmarks.distant.namespaces import TIMEOUT_S
+from benchmarks.soak.connections import SendBatch
 from benchmarks.soak.faults import Interval, overlaps
-from benchmarks.soak.visitors import SendBatch
 from quarkparsec.errors import QuarkparsecError, Unavailable
 
 LAG_S_MAX: Final = 10

@@ -17,6 +17,7 @@ import orjson
 from benchmarks.distant.hosts import COMMAND
 from benchmarks.distant.namespaces import TIMEOUT_S, Network, address
 from benchmarks.local_cluster import connect, processes_in, with_output
+from benchmarks.soak.cost import CpuMeter
 from benchmarks.soak.disks import Disk, mounted_disk
 from benchmarks.soak.faults import MEMBERS, PRODUCERS, Fault, Kind
 from benchmarks.soak.samples import CACHE_SIZE
@@ -65,6 +66,7 @@ class Consortium:
     """The hosts. In `folder`, each has a subfolder with its data directory, and a file with its commands' output."""
 
     def __init__(self, network: Network, folder: Path) -> None:
+        self.meter: Final = CpuMeter()
         self._network: Final = network
         self._folder: Final = folder
         self._launchers: Final[dict[int, subprocess.Popen[bytes]]] = {}
@@ -128,6 +130,7 @@ class Consortium:
         with ExitStack() as ending:
             match fault.kind:
                 case Kind.KILLED:
+                    self.meter.retire(self._launchers[fault.host].pid)
                     self._network.switch_off(fault.host)
                     self._launchers[fault.host].wait(TIMEOUT_S)
                     ending.callback(self._boot, fault.host)
@@ -175,6 +178,7 @@ class Consortium:
         member = f"run {_SETTINGS} --slaves 1 --host {address(host)} {sources}"
         words = member if host in MEMBERS else "run-host --bundle cluster.tgz"
         self._launchers[host] = self._run(host, words)
+        self.meter.watch(self._launchers[host].pid)
 
     def _run(self, host: int, words: str) -> subprocess.Popen[bytes]:
         command, home = (*COMMAND, *words.split()), self._home(host)

@@ -66,7 +66,7 @@ class BackupOutcome(NamedTuple):
 
 @benchmark("soak-hosts")
 @count_option("--seconds", 7_200, "seconds that the load lasts: two periods or more", least=PARTS)
-@count_option("--rate", 30, "transactions a second")
+@count_option("--rate", 15, "transactions a second")
 @count_option("--users", 2_000, "users, who take turns", least=100)
 @shards_option()
 @count_option(
@@ -86,14 +86,37 @@ def soak_hosts(
     seed: int,
     keep: Path | None,
 ) -> None:
-    """Send a mixed load with reads to three hosts with three members, while one host at a time fails.
+    """Send a mixed load from wallets to three hosts with three members, while one host at a time fails.
 
-    A host is killed, paused or cut off, or its disk fills up, turns read-only or hangs. A continuous backup runs
-    throughout. In the end it is verified and restored, and the restored chain must have the clients' receipts.
+    A producer runs on three hosts, and each member on a host of its own. All prune old blocks. The hosts are network
+    namespaces on this machine, with disk images that the run makes and deletes. So this needs root, and also ip,
+    mkfs.ext4, etcd and npm. The clients, their checks and the rules for memory, open files, rate and CPU time are
+    those that `scripts/bench soak --help` describes, but the chain makes one block a second.
 
-    The run fails if a transaction or a receipt is lost, if a host doesn't recover by itself, if the rate falls, if
-    the backup lags without a fault, or if memory or open files grow. The hosts are network namespaces with disk
-    images on this machine, so this needs root, and also ip, mkfs.ext4, etcd and npm.
+    In each period, one host is killed, paused or cut off from the others, or its disk is full, read-only or hanging.
+    Then the fault ends, a killed host is started again, and nobody does anything else. If a request fails, it is
+    repeated on another host, as behind a load balancer. A transaction whose answer was lost is repeated with the same
+    bytes, and counts as accepted if the next host knows it. An accepted one is never sent again, and a refusal or a
+    wrong answer is never retried.
+
+    After each fault, `status` must find no problem any more, `finalized` must advance, and all six hosts must have
+    the receipts that the clients got. Between faults, no request may fail. No host may report an outdated latest
+    block or pending nonce, and no log may have a traceback. In the end, each host must pass `audit`.
+
+    No process may exit by itself, except etcd on a disk that refuses writes. A restart would hide a leak, so one of
+    the producer's hosts and one member are never killed, and their disks only hang. A host's memory rises and falls
+    with the number of shards that it leads, so the last quarter is compared with the highest before it. Where several
+    hosts run the same kind of process, the highest level is judged. etcd keeps its last 6,000 Raft entries in memory.
+    Blocks would take most of the run to fill that, so the run first fills it with entries that change nothing.
+
+    The CPU time is the sum over all hosts, and a killed one's counts until it is killed. Faults add noise, and a cost
+    that a restart resets grows mostly on the two hosts that are never killed, so the rule finds less than in `soak`.
+
+    The producer keeps a continuous backup in a folder, with a full backup every quarter of an hour. The run prints
+    the worst lag that the cluster has reported, and fails if that exceeds ten seconds without a fault. In the end, it
+    kills all hosts, verifies the backup, and restores it from the first full backup, which executes every block
+    again. The restored chain must have every sender's nonce, and the same receipts as the clients: one is compared
+    for each block, and its block hash covers the others.
     """
     if keep and keep.exists():
         raise InvalidInput(f"{keep} exists already; --keep needs a new folder")
@@ -167,14 +190,16 @@ class _Run:
     async def load(self, seconds: int, faults: Iterator[Fault], period_s: int) -> None:
         """Send the load and inject the faults, once the first full backup is verified."""
         await self._backup.wait_until_restorable(0)
-        async with asyncio.TaskGroup() as tasks:
+        async with self.proxy.pool(self.visitors.per_s) as send, asyncio.TaskGroup() as tasks:
             monitors = [
                 tasks.create_task(self.proxy.check_health(url_of(host))) for host in PRODUCERS
             ]
             monitors.append(tasks.create_task(self._backup.run()))
             injecting = tasks.create_task(self._inject_faults(faults, period_s))
-            tasks.create_task(sample_for(seconds, self._processes, self._ledger, self.samples))
-            await self.visitors.run(seconds)
+            tasks.create_task(
+                sample_for(seconds, self._processes, self._hosts.meter, self._ledger, self.samples)
+            )
+            await self.visitors.run(seconds, send)
             await injecting
             for monitor in monitors:
                 monitor.cancel()

@@ -3,11 +3,13 @@
 import asyncio
 import itertools
 import time
-from collections.abc import Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import AsyncExitStack, asynccontextmanager
+from functools import partial
 from typing import Any, Final, NamedTuple
 
+from benchmarks.soak.connections import SendBatch, pool, send_batch
 from benchmarks.soak.ledger import Ledger
-from benchmarks.soak.visitors import send_batch
 from cluster.access.rpc_client import Call
 from quarkparsec.errors import Rejected, Unavailable
 
@@ -18,7 +20,11 @@ TIMEOUT_S: Final = 120
 CHECK_S, RETRY_S = 1, 0.2
 
 _ARRIVED_BEFORE: Final = ("already known", "nonce too low")
-"""The refusals of a transaction whose earlier attempt has arrived, though its answer hasn't."""
+"""The refusals of a transaction whose earlier attempt has arrived, though its answer hasn't. If they are wrong, the
+ledger misses its receipt."""
+
+_Routes = Mapping[str, SendBatch]
+"""By URL, how a gateway is reached."""
 
 
 class Failure(NamedTuple):
@@ -35,6 +41,7 @@ class Proxy:
     def __init__(self, urls: Sequence[str], ledger: Ledger) -> None:
         self.repeated: Final[list[Failure]] = []
         self._urls: Final = urls
+        self._unpooled: Final[_Routes] = {url: partial(send_batch, url) for url in urls}
         self._ledger: Final = ledger
         self._failing: Final[set[str]] = set()
         self._turns: Final = itertools.count()
@@ -44,7 +51,7 @@ class Proxy:
         head."""
         while True:
             known = self._ledger.head
-            (head,) = await self._attempt(url, [("eth_blockNumber", [])])
+            (head,) = await self._attempt(self._unpooled, url, [("eth_blockNumber", [])])
             if isinstance(head, str):
                 self._failing.discard(url)
                 self._ledger.check_head(int(head, 16), known)
@@ -52,9 +59,21 @@ class Proxy:
 
     async def send_batch(self, calls: Sequence[Call]) -> list[Any]:
         """Return a result or an error for each call. Raises Unavailable if no gateway answers for too long."""
+        return await self._send(self._unpooled, calls)
+
+    @asynccontextmanager
+    async def pool(self, per_s: int) -> AsyncIterator[SendBatch]:
+        """Provide a function like `send_batch` whose connections stay open, for `per_s` transactions a second."""
+        async with AsyncExitStack() as cleanup:
+            routes = {
+                url: await cleanup.enter_async_context(pool(url, per_s)) for url in self._urls
+            }
+            yield partial(self._send, routes)
+
+    async def _send(self, routes: _Routes, calls: Sequence[Call]) -> list[Any]:
         began_s = time.monotonic()
         end = began_s + TIMEOUT_S
-        outcomes = await self._attempt(self._next_url(), calls)
+        outcomes = await self._attempt(routes, self._next_url(), calls)
         while failed := [
             at for at, outcome in enumerate(outcomes) if isinstance(outcome, Unavailable)
         ]:
@@ -64,7 +83,7 @@ class Proxy:
             self.repeated.append(Failure(began_s, time.monotonic(), reason))
             await asyncio.sleep(RETRY_S)
             began_s = time.monotonic()
-            again = await self._attempt(self._next_url(), [calls[at] for at in failed])
+            again = await self._attempt(routes, self._next_url(), [calls[at] for at in failed])
             for at, outcome in zip(failed, again, strict=True):
                 arrived = isinstance(outcome, Rejected) and str(outcome).startswith(
                     _ARRIVED_BEFORE
@@ -76,10 +95,10 @@ class Proxy:
         urls = [url for url in self._urls if url not in self._failing] or self._urls
         return urls[next(self._turns) % len(urls)]
 
-    async def _attempt(self, url: str, calls: Sequence[Call]) -> list[Any]:
+    async def _attempt(self, routes: _Routes, url: str, calls: Sequence[Call]) -> list[Any]:
         try:
             async with asyncio.timeout(ATTEMPT_S):
-                outcomes = await send_batch(url, calls)
+                outcomes = await routes[url](calls)
         except (Unavailable, TimeoutError) as error:
             outcomes = [Unavailable(str(error) or f"no answer in {ATTEMPT_S} s")] * len(calls)
         if any(isinstance(outcome, Unavailable) for outcome in outcomes):

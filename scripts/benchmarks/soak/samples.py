@@ -2,7 +2,7 @@
 
 import asyncio
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import pairwise
 from statistics import median
@@ -10,11 +10,11 @@ from typing import Final, NamedTuple
 
 import psutil
 
-from benchmarks.cpu_time import US_PER_S, cpu_times_s, own_memory_kib
+from benchmarks.cpu_time import US_PER_S, own_memory_kib
 from benchmarks.results import Results, console
+from benchmarks.soak.cost import RISE_MAX, CpuMeter, lasting_rise
 from benchmarks.soak.ledger import Ledger
 from benchmarks.soak.visitors import Visitors
-from quarkparsec.errors import Unavailable
 
 PARTS: Final = 8
 """A run is judged by the medians of this many equal parts."""
@@ -39,39 +39,36 @@ class Sample(NamedTuple):
     at_s: float
     committed: int
     cpu_s: float
-    """The time of all processes since the first sample."""
+    """The time of all of the node's processes since the first sample."""
+    clients_cpu_s: float
     pids: Processes
     memory_mib: Mapping[str, float]
     open_files: Mapping[str, int]
 
 
 async def sample_for(
-    seconds: int, processes: Callable[[], Processes], ledger: Ledger, samples: list[Sample]
+    seconds: int,
+    processes: Callable[[], Processes],
+    meter: CpuMeter,
+    ledger: Ledger,
+    samples: list[Sample],
 ) -> None:
     """Add to `samples` at even intervals, and print each. So a run that ends early has those until then."""
     began, count = time.monotonic(), min(SAMPLES, seconds)
-    spent_s = _cpu_s_by_pid(processes())
-    before_s = sum(spent_s.values())
+    before_s, clients_before_s = meter.total_s(), time.process_time()
     for number in range(count + 1):
         await asyncio.sleep(began + seconds * number / count - time.monotonic())
-        spent_s |= _cpu_s_by_pid(pids := processes())
-        at_s, cpu_s = time.monotonic() - began, sum(spent_s.values()) - before_s
-        samples.append(last := Sample(at_s, ledger.committed, cpu_s, pids, *_levels(pids)))
+        at_s, pids = time.monotonic() - began, processes()
+        cpu_s, clients_s = meter.total_s() - before_s, time.process_time() - clients_before_s
+        samples.append(
+            last := Sample(at_s, ledger.committed, cpu_s, clients_s, pids, *_levels(pids))
+        )
         memory = ", ".join(f"{name} {mib:.0f}" for name, mib in last.memory_mib.items())
         counts = (
             f"{last.committed:,} committed, {ledger.errors.total():,} errors, {cpu_s:,.0f} CPU s"
         )
-        counts += f" and {time.process_time():,.1f} of the clients"
+        counts += f" and {clients_s:,.1f} of the clients"
         console.print(f"{last.at_s:,.0f} s: {counts}; MiB: {memory}", style="dim", soft_wrap=True)
-
-
-def _cpu_s_by_pid(processes: Processes) -> dict[int, float]:
-    times_s = {}
-    for name, pid in processes.items():
-        if "launcher" not in name:  # its time includes that of the others
-            with suppress(Unavailable):  # a fault has just killed it
-                times_s[pid] = cpu_times_s({name: pid})[name]
-    return times_s
 
 
 def _levels(processes: Processes) -> tuple[dict[str, float], dict[str, int]]:
@@ -95,19 +92,25 @@ def show(
 ) -> None:
     """Save a run and its flaws, and judge its samples if there are enough."""
     ledger = visitors.ledger
-    counts = {"sent": ledger.sent, "committed": ledger.committed, "reads": visitors.reads}
+    counts = {"sent": ledger.sent, "committed": ledger.committed, "reads": ledger.reads}
     results.saved["soak"] = counts | {"samples": samples}
     results.flaws.extend(ledger.flaws())
     if len(samples) > PARTS:
-        done = f"{ledger.committed:,} transactions and {visitors.reads:,} reads"
+        done = f"{ledger.committed:,} transactions and {ledger.reads:,} reads"
         title = f"{done} in {samples[-1].at_s:,.0f} s"
         show_levels(results, title, samples, visitors.per_s, had_faults=had_faults)
+        show_cost(results, samples)
 
 
 def by_quarter(values: Sequence[float]) -> list[float]:
     """Return the level at the end of each quarter: the median of its second half. It takes at least PARTS values."""
+    return _by_part(values)[1::2]
+
+
+def _by_part(values: Sequence[float]) -> list[float]:
+    """Return the median of each of PARTS equal parts of `values`."""
     ends = [len(values) * part // PARTS for part in range(PARTS + 1)]
-    return [median(values[ends[part] : ends[part + 1]]) for part in range(1, PARTS, 2)]
+    return [median(values[start:end]) for start, end in pairwise(ends)]
 
 
 def is_flat(quarters: Sequence[float], slack: float) -> bool:
@@ -130,12 +133,7 @@ def show_levels(
     catches up after a delay has more than any other can.
     """
     first = 0 if had_faults else 2
-    steps = [
-        (b.committed - a.committed, b.at_s - a.at_s, b.cpu_s - a.cpu_s)
-        for a, b in pairwise(samples[(len(samples) - 1) * quarter // 4] for quarter in range(5))
-    ]
-    rates = [count / seconds for count, seconds, _ in steps]
-    costs = [US_PER_S * cpu_s / max(1, count) for count, _, cpu_s in steps]
+    rates = [(b.committed - a.committed) / (b.at_s - a.at_s) for a, b in _spans(samples, 4)]
     lines = {"committed/s": (rates, rates[-1] >= (1 - GROWTH_MAX) * sent_per_s)}
     for name in sorted({name for sample in samples for name in sample.memory_mib}):
         memory = by_quarter([sample.memory_mib.get(name, 0) for sample in samples[1:]])
@@ -143,7 +141,38 @@ def show_levels(
         lines[f"{name}: memory, MiB"] = memory, is_flat(memory[first:], SLACK_MIB)
         lines[f"{name}: open files"] = files, is_flat(files[first:], SLACK_FILES)
     rows = [(name, *levels, "yes" if flat else "no") for name, (levels, flat) in lines.items()]
-    # The machine's speed drifts, so the CPU time isn't judged.
-    rows.insert(1, ("CPU µs for a transaction, with the reads", *costs, ""))
     results.show(title, ("", *QUARTERS, "flat"), rows)
     results.misses.extend(f"not flat: {name}" for name, (_, flat) in lines.items() if not flat)
+
+
+def show_cost(results: Results, samples: Sequence[Sample]) -> None:
+    """Print the CPU time for a transaction in each part of a run. If it keeps rising, that is a miss.
+
+    The machine's speed drifts, so the node's time is judged in units of the clients', whose work is constant.
+    """
+    costs = [
+        (b.cpu_s - a.cpu_s) / (b.clients_cpu_s - a.clients_cpu_s) for a, b in pairwise(samples)
+    ]
+    rows = []
+    for part, ((a, b), level) in enumerate(
+        zip(_spans(samples, PARTS), _by_part(costs), strict=True)
+    ):
+        node_s, clients_s = b.cpu_s - a.cpu_s, b.clients_cpu_s - a.clients_cpu_s
+        each_us = (
+            US_PER_S * cpu_s / max(1, b.committed - a.committed) for cpu_s in (node_s, clients_s)
+        )
+        cores = (node_s + clients_s) / (b.at_s - a.at_s)
+        rows.append((f"{part + 1} of {PARTS}", *each_us, f"{level:.2f}", f"{cores:.2f}"))
+    rise = results.saved["cost_rise"] = lasting_rise(costs)
+    verdict = f"{rise:+.1%} a quarter, where {RISE_MAX:+.0%} is allowed"
+    headings = "part", "node, µs", "clients, µs", "node / clients, median", "cores used"
+    results.show(
+        f"CPU time for a transaction, with its reads: its trend is {verdict}", headings, rows
+    )
+    if rise > RISE_MAX:
+        results.misses.append(f"the cost of a transaction keeps rising: {verdict}")
+
+
+def _spans(samples: Sequence[Sample], count: int) -> Iterator[tuple[Sample, Sample]]:
+    """Return the first and the last sample of each of `count` equal parts of a run."""
+    return pairwise(samples[(len(samples) - 1) * part // count] for part in range(count + 1))
