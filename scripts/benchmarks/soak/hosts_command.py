@@ -123,7 +123,6 @@ def soak_hosts(
     if seconds < 2 * period:
         raise InvalidInput(f"a fault needs --seconds {2 * period}, or a shorter --period")
     check_installed()
-    faults = islice(plan(seed, period / 2), seconds // period - 1)
     traffic = Traffic(LOADS["mix"], shards, addresses(users))
     genesis = orjson.loads(traffic.genesis(shards)) | {"min_epoch_ms": MIN_EPOCH_MS}
     with scratch_folder() as scratch, Network(len(HOSTS) + 1) as network:
@@ -132,10 +131,15 @@ def soak_hosts(
             uvloop.run(hosts.start(genesis))
             run = _Run(hosts, traffic, rate)
             with run.visitors.ledger.recording_errors():
-                uvloop.run(run.load(seconds, faults, period))
+                uvloop.run(run.load(seconds, plan(seed, period / 2), period))
                 uvloop.run(run.check_hosts(seconds))
                 uvloop.run(run.check_backup())
             results.flaws.extend(f"{log} has a traceback" for log in hosts.logs_with_tracebacks())
+    _show_run(results, run)
+
+
+def _show_run(results: Results, run: _Run) -> None:
+    """Save, print and judge what `run` has found."""
     repeated = Counter(failure.reason for failure in run.proxy.repeated)
     backup = run.backup_outcome()
     results.saved.update(faults=run.outcomes, repeated=repeated, backup=backup)
@@ -195,7 +199,9 @@ class _Run:
                 tasks.create_task(self.proxy.check_health(url_of(host))) for host in PRODUCERS
             ]
             monitors.append(tasks.create_task(self._backup.run()))
-            injecting = tasks.create_task(self._inject_faults(faults, period_s))
+            injecting = tasks.create_task(
+                self._inject_faults(islice(faults, seconds // period_s - 1), period_s)
+            )
             tasks.create_task(
                 sample_for(seconds, self._processes, self._hosts.meter, self._ledger, self.samples)
             )

@@ -34,7 +34,7 @@ class Visitors:
         self._traffic: Final = traffic
         self._next_block = 1
         self._wallets: Final[set[asyncio.Task[None]]] = set()
-        """Those that have neither got their receipt nor failed."""
+        """The wallets that have neither got their receipt nor failed."""
         self._sending: Final = defaultdict[int, asyncio.Lock](asyncio.Lock)
         """A user's next transaction can only be prepared when the last one has been sent."""
 

@@ -24,7 +24,7 @@ BASE_FEE, TIP, GAS = 100, 7, 21_001
 
 
 class SkippingLoop(asyncio.SelectorEventLoop):
-    """Its clock stands still, and jumps to the next timer when there is nothing to do."""
+    """An event loop whose clock stands still, and jumps to the next timer when there is nothing to do."""
 
     def __init__(self):
         super().__init__()
