@@ -225,7 +225,8 @@ class BackupSupervisor:
                     self._machine.window.needed_from = report.needed_from
                     self._update_status(report.status)
                 else:
-                    self._update_status(replace(self._status, fault=report.status.fault))
+                    fault, is_ahead = report.status.fault, report.status.is_ahead
+                    self._update_status(replace(self._status, fault=fault, is_ahead=is_ahead))
         except (TimeoutError, ValueError, *MALFORMED):
             with suppress(ProcessLookupError):
                 writer.kill()

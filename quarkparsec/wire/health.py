@@ -140,6 +140,8 @@ class BackupStatus(Struct, frozen=True):
     """A hash of the place's name, once the cluster has written there. The next leading master expects it."""
     is_encrypted: bool = False
     """Whether new files are encrypted."""
+    is_ahead: bool = False
+    """Whether the `fault` is that the backup has blocks which this cluster lacks."""
 
 
 class Upkeep(Struct, frozen=True, tag=True):

@@ -14,12 +14,15 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.methods.table import unknown_namespaces_warning
 from quarkparsec.jsonrpc.users import EVERYTHING, check_permission, check_user_name
 
 LIFETIME_DAYS_MAX: Final = 36_500
 """The longest lifetime of a token. More is surely a mistake, and other programs couldn't show the date."""
 
 _DAY_S: Final = 86_400
+_OTHER_NAMESPACES: Final = frozenset(("*", "metrics", "page", "anvil", "evm", "hardhat"))
+"""What a permission may name beside the namespaces of `--http.api`: all, the routes, and a development chain's."""
 
 
 @click.command(cls=Command, examples=["new-token ann --expires-in 90d"])
@@ -61,6 +64,9 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
             raise InvalidInput("too many permissions for one token; use wildcards such as eth:*")
     if is_new:
         click.echo(f"Created {key}. Every host of the cluster needs this same file.", err=True)
+    named = {permission.partition(":")[0] for permission in permissions}
+    if mistyped := unknown_namespaces_warning(named - _OTHER_NAMESPACES):
+        click.echo(f"Warning: {mistyped}", err=True)
     if not config.authentication:
         click.echo(
             "Warning: this cluster doesn't require tokens until it is started with "

@@ -294,6 +294,12 @@ def _local_config(genesis: Genesis, shape: ShapeOptions) -> ClusterConfig:
 def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[str]:
     """Yield a note for each setting or key that the old cluster may have had, but that no backup contains."""
     config = load_config(directory.config)
+    if genesis.producer is not None and not config.follow:
+        yield (
+            f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until you have copied that key "
+            f"into {directory.path}, and have run `quarkparsec handover --resume`; if it has followers, "
+            "catch up from them first (docs/how-to/handover.md#after-a-restore)"
+        )
     if config.retention is None:
         yield "a backup doesn't have --keep-blocks, so nothing is pruned until you set it again"
     if not config.backup and not genesis.development:
@@ -307,11 +313,6 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
         yield f"a backup doesn't have a faucet's key; if there was one, copy {FAUCET_FILE} into {directory.path}"
     if not config.authentication:
         yield "a backup has neither users nor TLS, so JSON-RPC requires no token until you set that again"
-    if genesis.producer is not None and not config.follow:
-        yield (
-            f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until "
-            "`quarkparsec handover --resume`; if it has followers, catch up from them first (docs/how-to/handover.md)"
-        )
     if genesis.producer is not None:
         yield "a backup doesn't have a member's key; if there was one, catch up, and run `quarkparsec add-key member`"
 

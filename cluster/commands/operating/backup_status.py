@@ -38,8 +38,11 @@ def restores_the_head(backup: Backup | None) -> bool:
 
 
 def backup_warnings(backup: Backup | None) -> Iterator[str]:
-    """Yield a warning if the continuous `backup` lags, fails or has a gap. None of these stops the chain."""
-    if backup is None:
+    """Yield a warning if the continuous `backup` lags, fails or has a gap. None of these stops the chain.
+
+    That the backup is ahead of the cluster is no failure of the backup, and is reported by itself.
+    """
+    if backup is None or backup.ahead:
         return
     lag_s = backup.lag_seconds
     behind = f"is {lag_s:,} s behind" if lag_s > LAG_S_MAX else ""

@@ -48,7 +48,10 @@ def main(count: int, yes: bool, dry_run: bool, data_dir: Path) -> None:
     cluster continues with the change; run it again to watch.
     """
     if count != FIVE:
-        raise click.UsageError("a running cluster can only change from 3 replicas to 5")
+        raise click.UsageError(
+            "a running cluster can only change from 3 replicas to 5; "
+            "on one machine, stop it, and start it with `quarkparsec run --replicas N`"
+        )
     directory = DataDirectory(data_dir)
     directory.check_is_there()
     config = load_config(directory.config)

@@ -99,6 +99,7 @@ def problem_topics(view: Findings, now_s: float) -> list[Topic]:
         )
     return _topics(
         (RunbookEntry.CHAIN_STOPPED, _stopped_chain(view)),
+        (RunbookEntry.BEHIND_BACKUP, _backup_ahead(view, "producer")),
         (RunbookEntry.SHARD_DOWN, _stopped_shards(view)),
         (RunbookEntry.DISK_FAILS, _stalled_processes(view)),
         (RunbookEntry.DISK_FULL, _full_disks(view)),
@@ -136,6 +137,7 @@ def warning_topics(view: Findings, now_s: float) -> list[Topic]:
         (RunbookEntry.DISK_FULL, chain(_scarce_disks(view), _filling_disks(view, now_s))),
         (RunbookEntry.BACKUP_OLD, _old_backup(view, now_s)),
         (RunbookEntry.BACKUP_FAILS, backup_warnings(view.backup)),
+        (RunbookEntry.BEHIND_BACKUP, _backup_ahead(view, "follower")),
         (RunbookEntry.BACKUP_NOT_SET, _missing_backup_settings(view)),
         (RunbookEntry.LOG_FAILS, _unwritten_logs(view)),
     )
@@ -185,6 +187,15 @@ def _old_backup(view: Findings, now_s: float) -> Iterator[str]:
     made_s = None if restores_the_head(view.backup) else view.last_backup
     if made_s and now_s - made_s > BACKUP_AGE_S:
         yield f"The last backup is {format_age(made_s, now_s)} old. Run quarkparsec backup."
+
+
+def _backup_ahead(view: Findings, role: str) -> Iterator[str]:
+    """Report a continuous backup that has blocks which the cluster lacks, if the cluster has this `role`.
+
+    A producer then makes a second history, which is a problem. A follower usually just has to catch up.
+    """
+    if view.backup and view.backup.ahead and view.network.role == role:
+        yield f"The continuous backup stores nothing: {view.backup.trouble}."
 
 
 def _low_disks(view: Findings) -> dict[str, int]:

@@ -14,7 +14,7 @@ from cluster.command_line.tables import LabelledRows
 from cluster.commands.allow_lists import EVERYBODY, NOBODY, describe_accounts
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
-from cluster.commands.operating.backup_status import backup_rows, backup_warnings
+from cluster.commands.operating.backup_status import backup_rows
 from cluster.commands.operating.diagnosis import (
     Findings,
     Topic,
@@ -22,6 +22,7 @@ from cluster.commands.operating.diagnosis import (
     format_duration,
     warning_topics,
 )
+from cluster.commands.operating.runbook import RunbookEntry
 from cluster.commands.operating.spread import spreading_lines
 from cluster.commands.rule_options import FEE_RULES, format_fee_rule
 from quarkparsec.chain.rules import (
@@ -84,21 +85,29 @@ def overview(view: Findings, problems: Sequence[Topic], now_s: float) -> Rendera
     title = Text.assemble(
         ("block ", "dim"),
         (f"{view.epoch:,}", "bold"),
-        f"   {len(view.shards)} shards, {counted(replicas, 'replica')} of each",
+        f"   {counted(len(view.shards), 'shard')}, {counted(replicas, 'replica')} of each",
     )
-    verdict = [Text("Everything works.", "green")] if not problems else []
-    if verdict and any(backup_warnings(view.backup)):
-        verdict = [Text("The chain works, but its backup needs attention.", "yellow")]
+    warnings = warning_topics(view, now_s)
     return Group(
         title,
         *_survival_lines(view),
         Padding(_shard_table(view, now_s), (1, 0)),
         Padding(_process_table(view, now_s), (0, 0, 1, 0)),
         *render_load(view.load),
-        *verdict,
+        *([] if problems else [_verdict(warnings)]),
         *_topic_lines(problems, Text.assemble(("! ", "bold red"))),
-        *_topic_lines(warning_topics(view, now_s), Text.assemble(("Warning: ", "bold yellow"))),
+        *_topic_lines(warnings, Text.assemble(("Warning: ", "bold yellow"))),
     )
+
+
+def _verdict(warnings: Sequence[Topic]) -> Text:
+    """Sum up a cluster without problems. Some `warnings` are about what fails already, and not only soon."""
+    entries = {topic.entry for topic in warnings}
+    if RunbookEntry.PRODUCER_NOT_SIGNING in entries:
+        return Text("The chain works, but nobody can follow it.", "yellow")
+    if entries & {RunbookEntry.BACKUP_FAILS, RunbookEntry.BEHIND_BACKUP}:
+        return Text("The chain works, but its backup needs attention.", "yellow")
+    return Text("Everything works.", "green")
 
 
 def _topic_lines(topics: Sequence[Topic], mark: Text) -> Iterator[Text]:

@@ -15,6 +15,7 @@ from cluster.command_line.options import data_dir_option
 from cluster.commands.operating.moving import balance_shards
 from cluster.commands.operating.planner_input import read_planner_input
 from cluster.local.directory.admin_port import admin_client, read_status
+from quarkparsec.codec.plurals import counted
 from quarkparsec.errors import Rejected, Unavailable
 from quarkparsec.jsonrpc.answers.admin import AdminStatus, Resharded
 from quarkparsec.limits import SHARDS_MAX
@@ -50,14 +51,16 @@ async def _reshard(wanted: int, data_dir: Path, console: Console) -> None:
         if wanted > max(count, SHARDS_MAX):  # before the first doubling, which can't be undone
             raise Rejected(f"{wanted} shards are more than the maximum of {SHARDS_MAX}")
         if wanted < count:
-            raise Rejected(f"the cluster has {count} shards; their number can only grow")
+            raise Rejected(
+                f"the cluster has {counted(count, 'shard')}; their number can only grow"
+            )
         columns = TextColumn("{task.description}"), BarColumn(), TaskProgressColumn()
         with Progress(*columns, TimeElapsedColumn(), console=console) as progress:
             await _wait_for_garbage_collection(admin, progress)
             while count < wanted:
                 count = Resharded.read(await admin.call("admin_reshard", 2 * count)).shard_count
                 await _wait_for_garbage_collection(admin, progress)
-        console.print(f"The cluster has {count} shards")
+        console.print(f"The cluster has {counted(count, 'shard')}")
         await _fill_empty_slaves(admin, console)
 
 
@@ -73,13 +76,17 @@ async def _fill_empty_slaves(admin: RpcClient, console: Console) -> None:
 async def _wait_for_garbage_collection(admin: RpcClient, progress: Progress) -> None:
     """Show the progress of the garbage collection after a split, until all shards have finished it."""
     status = await read_status(admin)
-    task = progress.add_task(f"{status.shard_count} shards, cleaning up", total=COMPLETE_PERCENT)
+    task = progress.add_task(
+        f"{counted(status.shard_count, 'shard')}, cleaning up", total=COMPLETE_PERCENT
+    )
     while (percent := status.swept_percent) < COMPLETE_PERCENT:
         progress.update(task, completed=percent)
         await asyncio.sleep(POLL_S)
         status = await read_status_with_retries(admin)
     progress.update(
-        task, completed=COMPLETE_PERCENT, description=f"{status.shard_count} shards, cleaned up"
+        task,
+        completed=COMPLETE_PERCENT,
+        description=f"{counted(status.shard_count, 'shard')}, cleaned up",
     )
 
 

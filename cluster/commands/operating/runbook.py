@@ -28,4 +28,5 @@ class RunbookEntry(StrEnum):
     CERTIFICATE_EXPIRES = "docs/runbook/keys.md#a-tls-certificate-expires"
     BACKUP_OLD = "docs/runbook/backups.md#there-is-no-recent-backup"
     BACKUP_FAILS = "docs/runbook/backups.md#the-continuous-backup-lags-or-fails"
+    BEHIND_BACKUP = "docs/runbook/backups.md#a-cluster-is-behind-its-backup"
     BACKUP_NOT_SET = "docs/runbook/backups.md#a-master-writes-no-backup"

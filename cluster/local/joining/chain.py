@@ -19,6 +19,7 @@ from cluster.network.source_client import SourceClient, printable
 from quarkparsec.chain.genesis import Genesis, parse_genesis
 from quarkparsec.chain.genesis.file import raw_fields
 from quarkparsec.chain.signed import rules_after
+from quarkparsec.codec.plurals import counted
 from quarkparsec.codec.quantities import data
 from quarkparsec.errors import InvalidInput, QuarkparsecError, Unavailable
 from quarkparsec.jsonrpc.rpc_error import METHOD_NOT_FOUND, RpcError
@@ -75,7 +76,7 @@ def followed_chain(
     text, genesis = load_existing_genesis(path or DEVNET, shards, track)
     if view is not None and view.genesis_hash != data(genesis.hash):
         raise InvalidInput(
-            f"{name} has another chain than {path or 'the devnet'} with {genesis.shard_count} shards; "
+            f"{name} has another chain than {path or 'the devnet'} with {counted(genesis.shard_count, 'shard')}; "
             "ask its operator for genesis.json in its data "
             "directory, and name that with --genesis. A development chain can't be followed"
         )

@@ -157,6 +157,8 @@ class Backup(Answer):
     encrypted: bool
     """Whether new files are encrypted."""
     trouble: str | None
+    ahead: bool = False
+    """Whether the trouble is that the backup has blocks which this cluster lacks."""
 
 
 class Source(Answer):

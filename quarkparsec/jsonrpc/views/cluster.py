@@ -143,6 +143,7 @@ def _backup(backup: BackupStatus) -> answers.Backup:
         gap_end=backup.gap_end or None,
         encrypted=backup.is_encrypted,
         trouble=backup.fault or None,
+        ahead=backup.is_ahead,
     )
 
 

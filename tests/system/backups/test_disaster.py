@@ -27,6 +27,7 @@ from tests.system.followers.clusters import (
     check_kept,
     cluster_in,
     devnet_with,
+    fails,
     head_of,
     pay_at,
     paying,
@@ -130,8 +131,9 @@ def test_neither_a_restart_without_data_nor_an_old_copy_hides_the_backup(tmp_pat
     copy.rename(cluster.data_dir)
     with cluster:
         until_backup(cluster, lambda backup: backup["trouble"], "the old copy is content")
-        said = " ".join(succeeds(cluster, "status").split())
+        said = fails(cluster, "status")
         assert ("is behind its backup" in said, "Everything works" in said) == (True, False)
+        assert "backups.md#a-cluster-is-behind-its-backup" in said
     assert f"up to block {last} " in restored(place, tmp_path / "restored")[1]
     with RunningCluster(cluster.data_dir, "--backup-take-over", "1") as cluster:
         assert until_stored(cluster)["timeline"] == 2

@@ -29,6 +29,7 @@ def test_all_is_committed_and_every_host_has_the_receipts(tmp_path, monkeypatch)
     done = CliRunner().invoke(
         main, f"soak-hosts {options} --json '{tmp_path}/saved.json'", catch_exceptions=False
     )
+    assert (tmp_path / "saved.json").exists(), done.output
     saved = orjson.loads((tmp_path / "saved.json").read_bytes())
     assert saved["sound"], done.output
     assert saved["backup"]["restored_receipts"] > 0

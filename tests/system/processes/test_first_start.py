@@ -57,7 +57,7 @@ def test_the_launcher_shows_its_progress_and_the_port_that_it_chose(tmp_path: Pa
             refusal = subprocess.run(send, cwd=ROOT, capture_output=True).stderr
             assert b"insufficient funds" in refusal, "this chain gives that account nothing"
             status = [sys.executable, "scripts/status.py", *data]
-            assert b"1 shards" in subprocess.run(status, cwd=ROOT, capture_output=True).stdout
+            assert b"1 shard," in subprocess.run(status, cwd=ROOT, capture_output=True).stdout
         finally:
             launcher.terminate()
     os.close(screen)

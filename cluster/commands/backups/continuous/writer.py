@@ -219,10 +219,12 @@ def _store_in_rounds(
         except (QuarkparsecError, OSError) as error:
             failures += 1
             # No start, move or split explains being behind, so that is reported at once.
-            is_done = failures > QUIET_FAILURES or isinstance(error, BehindBackup)
-            pause_s = (ROUND_MS if isinstance(error, BehindBackup) else RETRY_MS) / 1000
+            is_ahead = isinstance(error, BehindBackup)
+            is_done = failures > QUIET_FAILURES or is_ahead
+            pause_s = (ROUND_MS if is_ahead else RETRY_MS) / 1000
             if is_done:
-                _send_report(WriterReport(BackupStatus(fault=format_error(error))))
+                status = BackupStatus(fault=format_error(error), is_ahead=is_ahead)
+                _send_report(WriterReport(status))
         else:
             failures, is_done = 0, not (end.is_behind or end.awaits_signature)
             pause_s = 0 if end.is_behind else began_s + ROUND_MS / 1000 - time.monotonic()

@@ -5,9 +5,11 @@ import shutil
 import time
 
 import pytest
+from click.testing import CliRunner
 
 from cluster.access import users
 from cluster.access.users import Users
+from cluster.commands.access import new_token
 from cluster.configuration.cluster_file import Authentication, load_config
 from cluster.local.directory.layout import DataDirectory
 from cluster.local.options.access_options import check_access
@@ -26,6 +28,15 @@ def test_a_token_has_what_was_asked_for(directory, command, monkeypatch):
         "new-token", "Ann B", "--permissions", "eth:*, net:version", "--expires-in", "2d"
     )
     assert identify(directory, token).grant[1:4] == ("Ann B", {"eth:*", "net:version"}, 173_800)
+
+
+@pytest.mark.parametrize(
+    ("permissions", "warns"), [("eht:*", True), ("eth:*,page:*,metrics:read,*:*", False)]
+)
+def test_a_mistyped_namespace_gets_a_warning(directory, permissions, warns):
+    words = ["ann", "--permissions", permissions, "--data-dir", str(directory.path)]
+    done = CliRunner().invoke(new_token.main, words)
+    assert (done.exit_code, "there is no namespace" in done.stderr) == (0, warns)
 
 
 @pytest.mark.parametrize(

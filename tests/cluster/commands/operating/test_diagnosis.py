@@ -435,3 +435,20 @@ def test_a_disk_that_will_be_full_within_a_day_gets_a_warning(left_s, count):
     words = "The disk of slave-1 will be full in 23 h at this rate"
     assert [text.partition(". ")[0] for text in warnings(view, NOW_S)] == [words] * count
     assert diagnose(view, NOW_S) == []
+
+
+@pytest.mark.parametrize(("role", "is_problem"), [("producer", True), ("follower", False)])
+def test_a_backup_that_is_ahead_is_a_problem_only_for_a_producer(role, is_problem):
+    backup = {"timeline": None, "block": None, "lagSeconds": "0x0", "fullBlock": None}
+    backup |= {"gapEnd": None, "encrypted": False, "trouble": "it has block 9", "ahead": True}
+    view = cluster() | {"backup": backup, "network": {"role": role}}
+    said = ["The continuous backup stores nothing: it has block 9."]
+    expected = (said, []) if is_problem else ([], said)
+    assert (diagnose(view, NOW_S), warnings(view, NOW_S)) == expected
+    assert "See docs/runbook/backups.md#a-cluster-is-behind-its-backup" in drawn(view)
+    assert "Everything works" not in drawn(view)
+
+
+def test_a_producer_that_signs_nothing_is_not_said_to_work():
+    shown = drawn(cluster() | {"network": {"role": "producer", "trouble": "it was restored"}})
+    assert "The chain works, but nobody can follow it.\nWarning: This producer signs no" in shown
