@@ -21,7 +21,9 @@ LIFETIME_DAYS_MAX: Final = 36_500
 """The longest lifetime of a token. More is surely a mistake, and other programs couldn't show the date."""
 
 _DAY_S: Final = 86_400
-_OTHER_NAMESPACES: Final = frozenset(("*", "metrics", "page", "anvil", "evm", "hardhat"))
+_OTHER_NAMESPACES: Final = frozenset(
+    ("*", "metrics", "page", "anvil", "evm", "hardhat", "personal")
+)
 """What a permission may name beside the namespaces of `--http.api`: all, the routes, and a development chain's."""
 
 
