@@ -29,7 +29,7 @@ def backup_of(cluster):
         lambda: ask(JsonRpc(cluster.url), "qp_getCluster")["backup"], "no backup is shown"
     )
     return {
-        name: value if value is None or name in ("trouble", "encrypted") else int(value, 16)
+        name: int(value, 16) if isinstance(value, str) and name != "trouble" else value
         for name, value in view.items()
     }
 
