@@ -36,7 +36,7 @@ def test_a_token_has_what_was_asked_for(directory, command, monkeypatch):
 def test_a_mistyped_namespace_gets_a_warning(directory, permissions, warns):
     words = ["ann", "--permissions", permissions, "--data-dir", str(directory.path)]
     done = CliRunner().invoke(new_token.main, words)
-    assert (done.exit_code, "there is no namespace" in done.stderr) == (0, warns)
+    assert (done.exit_code, "there is no namespace" in done.output) == (0, warns)
 
 
 @pytest.mark.parametrize(
