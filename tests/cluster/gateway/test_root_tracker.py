@@ -25,7 +25,6 @@ def test_the_latest_block_is_known_only_while_the_lease_holds(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(lease_tracker, "MASTER_RESTART_MS", 500)
-    monkeypatch.setattr(lease_tracker, "boot_time_ms", loop_ms)
 
     async def scene() -> None:
         names = MasterConfig("one", "127.0.0.1", free_port()), MasterConfig("two", "127.0.0.1", 1)
@@ -67,9 +66,8 @@ def test_the_block_of_a_single_master_is_the_latest_without_a_lease() -> None:
 
 
 @pytest.fixture
-def following(monkeypatch):
+def following():
     """Starts a master, and a tracker that has had its first lease. Further masters are away."""
-    monkeypatch.setattr(lease_tracker, "boot_time_ms", loop_ms)
 
     @asynccontextmanager
     async def start(masters=1, gateways=2, **options):
@@ -218,13 +216,13 @@ def test_a_process_that_misses_a_block_of_its_siblings_calls_none_the_latest_and
 @pytest.mark.parametrize(("masters", "gateways"), [(1, 1), (1, 2), (2, 1), (2, 2)])
 @pytest.mark.parametrize("is_cut_off", [False, True])
 def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
-    following, monkeypatch, masters, gateways, is_cut_off
+    following, masters, gateways, is_cut_off
 ) -> None:
     async def scene() -> None:
         async with following(masters, gateways) as (master, tracker):
             master.head = 9
             assert not tracker.has_just_resumed()
-            monkeypatch.setattr(lease_tracker, "boot_time_ms", lambda: loop_ms() + 60_000)
+            asyncio.get_running_loop().suspend(60)
             if is_cut_off:  # as the master does with a silent peer
                 tracker._connection.close()
             await tracker.until_head_known()
@@ -242,14 +240,14 @@ def test_a_gateway_that_was_paused_waits_until_it_knows_the_head(
 
 
 @pytest.mark.slow
-def test_a_pause_does_not_use_up_the_wait_of_a_request(following, monkeypatch) -> None:
+def test_a_pause_does_not_use_up_the_wait_of_a_request(following) -> None:
     async def scene() -> None:
         async with following(masters=2) as (master, tracker):
             master.answers.clear()
             request = asyncio.create_task(tracker.until_head_known())
             await asyncio.sleep(6.5)
             assert not request.done()
-            monkeypatch.setattr(lease_tracker, "boot_time_ms", lambda: loop_ms() + 60_000)
+            asyncio.get_running_loop().suspend(60)
             await asyncio.sleep(2)
             master.head = 9
             master.answers.set()

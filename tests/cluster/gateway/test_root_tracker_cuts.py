@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager, nullcontext
 
 import pytest
 
-from cluster.bus import connection, lease_tracker
+from cluster.bus import connection
 from cluster.bus.connection import listen
 from cluster.configuration.cluster_file import MasterConfig
 from cluster.gateway.root_tracker import RootNotices, RootTracker
@@ -54,11 +54,6 @@ async def following(host=LOOPBACK, on_its_host=nullcontext):
         running.cancel()
         await asyncio.gather(running, return_exceptions=True)
         pair.port.close()
-
-
-@pytest.fixture(autouse=True)
-def _steady_clock(monkeypatch):
-    monkeypatch.setattr(lease_tracker, "boot_time_ms", loop_ms)
 
 
 @pytest.fixture
