@@ -44,9 +44,9 @@ _BACKUP_SETTINGS: Final = f"--backup-to {_BACKUP} --backup-every 15m --backup-ke
 
 ENTRIES: Final = 8_000
 """The Raft entries of the warm-up. Go's heap settles some time after the log is full."""
-ENTRY_BYTES: Final = 2_600
-"""The mean size of a Raft entry at a --rate of 30. The real entries replace these, so larger ones would hide a
-leak."""
+ENTRY_BYTES: Final = 1_000
+"""The mean size of an entry in etcd's write-ahead log at the default --rate. The real entries replace these, so
+larger ones would hide a leak."""
 TIMEOUT_MS: Final = 60_000
 
 _KEY: Final = "warm-up"
