@@ -14,17 +14,20 @@ from cluster.local.directory.layout import DataDirectory
 from cluster.local.directory.rollback import Rollback
 from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput
+from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
+from quarkparsec.jsonrpc.methods.rpc import namespace_of
 from quarkparsec.jsonrpc.methods.table import unknown_namespaces_warning
-from quarkparsec.jsonrpc.users import EVERYTHING, check_permission, check_user_name
+from quarkparsec.jsonrpc.users import EVERYTHING, READ_METRICS, check_permission, check_user_name
 
 LIFETIME_DAYS_MAX: Final = 36_500
 """The longest lifetime of a token. More is surely a mistake, and other programs couldn't show the date."""
 
 _DAY_S: Final = 86_400
 _OTHER_NAMESPACES: Final = frozenset(
-    ("*", "metrics", "page", "anvil", "evm", "hardhat", "personal")
+    ("*", "page", *map(namespace_of, (READ_METRICS, *DEVELOPMENT_METHODS)))
 )
-"""What a permission may name beside the namespaces of `--http.api`: all, the routes, and a development chain's."""
+"""What a permission may name beside the namespaces of `--http.api`: all, the live page's, `/metrics`, and a
+development chain's."""
 
 
 @click.command(cls=Command, examples=["new-token ann --expires-in 90d"])

@@ -31,7 +31,7 @@ def test_a_token_has_what_was_asked_for(directory, command, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("permissions", "warns"), [("eht:*", True), ("eth:*,page:*,metrics:read,*:*", False)]
+    ("permissions", "warns"), [("eht:*", True), ("eth:*,page:*,metrics:read,evm:*,*:*", False)]
 )
 def test_a_mistyped_namespace_gets_a_warning(directory, permissions, warns):
     words = ["ann", "--permissions", permissions, "--data-dir", str(directory.path)]
