@@ -112,6 +112,7 @@ def problem_topics(view: Findings, now_s: float) -> list[Topic]:
         (RunbookEntry.MEMBER_MISSING, _missing_members(view)),
         (RunbookEntry.CLOCK_IN_DOUBT, _clock_problems(view)),
         (RunbookEntry.LINK_BROKEN, chain(_cut_off_gateways(view), _bad_links(view))),
+        (RunbookEntry.ETCD_MEMBER_DOWN, _stopped_etcd_members(view, now_s)),
         (RunbookEntry.PROCESS_DOWN, _unreachable_processes(view, now_s)),
         (RunbookEntry.STARVATION, _starvation(view)),
         (RunbookEntry.NO_SPARE_REPLICA, _missing_replicas(view)),
@@ -525,22 +526,14 @@ def _unreachable_processes(view: Findings, now_s: float) -> Iterator[str]:
                 f"{_describe_unreachable(view, process, now_s)} "
                 "If it stays away after its fault is fixed, check that it still runs."
             )
-    unreachable = [process for process in unreachable if process.name not in {*full, *faults}]
-    for process in [process for process in unreachable if _is_only_etcd_down(view, process)]:
-        unreachable.remove(process)
-        yield (
-            f"{_describe_unreachable(view, process, now_s)} Its host is reachable, "
-            f"so read logs/{process.name}.log there, and check that its disk takes writes, "
-            "and that ports 2379 and 2380 are open. "
-            "If its data is outdated or damaged, run-host rebuilds it once the disk works."
-        )
+    explained = {*full, *faults}
+    unreachable = [
+        process
+        for process in unreachable
+        if process.name not in explained and not _is_only_etcd_down(view, process)
+    ]
     for process in unreachable:
         remedy = "" if _is_multi_host(view) else " Start it again, unless the launcher does."
-        if remedy and process.kind == "etcd":
-            remedy += (
-                f" Check its disk. If its data is damaged, delete the folder {process.name}: "
-                "it then resyncs from the other members."
-            )
         yield _describe_unreachable(view, process, now_s) + remedy
     if unreachable and _is_multi_host(view) and not view.cut_off:
         yield (
@@ -551,9 +544,30 @@ def _unreachable_processes(view: Findings, now_s: float) -> Iterator[str]:
         )
 
 
+def _stopped_etcd_members(view: Findings, now_s: float) -> Iterator[str]:
+    """Report each etcd member that is unreachable although its host works, unless a known fault explains that."""
+    explained = {*_nearly_full_disks(view), *_stall_reasons(view)}
+    for process in view.processes:
+        if process.name in explained or not _is_only_etcd_down(view, process):
+            continue
+        if _is_multi_host(view):
+            remedy = (
+                f"Its host is reachable, so read logs/{process.name}.log there, and check that its disk takes "
+                "writes, and that ports 2379 and 2380 are open. "
+                "If its data is outdated or damaged, run-host rebuilds it once the disk works."
+            )
+        else:
+            remedy = (
+                "Start it again, unless the launcher does. Check its disk. If its data is damaged, "
+                f"delete the folder {process.name}: it then resyncs from the other members."
+            )
+        yield f"{_describe_unreachable(view, process, now_s)} {remedy}"
+
+
 def _is_only_etcd_down(view: Findings, process: Process) -> bool:
-    """Return whether the unreachable `process` is an etcd member whose host, one of several, is still reachable."""
-    return process.kind == "etcd" and _is_multi_host(view) and process.host_answers
+    """Return whether `process` is an etcd member that is unreachable, although its host is reachable."""
+    is_down = process.kind == "etcd" and bool(process.away_since)
+    return is_down and (process.host_answers or not _is_multi_host(view))
 
 
 def _describe_unreachable(view: Findings, process: Process, now_s: float) -> str:

@@ -20,7 +20,6 @@ from cluster.commands.operating.diagnosis import (
     Topic,
     format_age,
     format_duration,
-    warning_topics,
 )
 from cluster.commands.operating.runbook import RunbookEntry
 from cluster.commands.operating.spread import spreading_lines
@@ -79,15 +78,16 @@ ROWS_MAX: Final = 3
 _SHARDS_WIDTH: Final = 18
 
 
-def overview(view: Findings, problems: Sequence[Topic], now_s: float) -> RenderableType:
-    """Render the shards, the processes, the busiest contracts, the `problems` and the warnings."""
+def overview(
+    view: Findings, problems: Sequence[Topic], warnings: Sequence[Topic], now_s: float
+) -> RenderableType:
+    """Render the shards, the processes, the busiest contracts, the `problems` and the `warnings`."""
     replicas = max(len(shard.replicas) for shard in view.shards)
     title = Text.assemble(
         ("block ", "dim"),
         (f"{view.epoch:,}", "bold"),
         f"   {counted(len(view.shards), 'shard')}, {counted(replicas, 'replica')} of each",
     )
-    warnings = warning_topics(view, now_s)
     return Group(
         title,
         *_survival_lines(view),

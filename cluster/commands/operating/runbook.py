@@ -11,6 +11,7 @@ class RunbookEntry(StrEnum):
     PROCESS_DOWN = "docs/runbook/processes.md#a-process-is-down"
     SHARD_DOWN = "docs/runbook/processes.md#a-shard-is-down"
     REPLICA_LAGS = "docs/runbook/processes.md#a-replica-or-a-standby-lags"
+    ETCD_MEMBER_DOWN = "docs/runbook/etcd.md#an-etcd-member-is-down"
     STARVATION = "docs/runbook/transactions.md#a-transaction-starves"
     DISK_FULL = "docs/runbook/disks.md#a-disk-fills-up"
     DISK_FAILS = "docs/runbook/disks.md#a-disk-hangs-or-refuses-writes"

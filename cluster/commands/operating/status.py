@@ -105,10 +105,9 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
         problems = report["problems"]
         click.echo(orjson.dumps(report, option=orjson.OPT_INDENT_2))
     else:
-        findings, now_s = Findings.read(view), time.time()
-        problems = problem_topics(findings, now_s)
-        Console(highlight=False).print(overview(findings, problems, now_s))
-        if note := _data_dir_note(_texts_with_commands(findings, problems, now_s), directory):
+        screen, problems, note = _report(Findings.read(view), directory)
+        Console(highlight=False).print(screen)
+        if note:
             click.echo(note)
     if problems:
         sys.exit(exit_status.FAILED)
@@ -172,18 +171,21 @@ async def _draw(
 ) -> RenderableType:
     """Query the gateways at `urls`, and render one screen for `--watch`, or the error if none answers."""
     try:
-        findings, now_s = Findings.read(await _read(session, urls, data_dir)), time.time()
+        findings = Findings.read(await _read(session, urls, data_dir))
     except Unavailable as error:
         return Text(str(error), "red")
-    problems = problem_topics(findings, now_s)
-    note = _data_dir_note(_texts_with_commands(findings, problems, now_s), data_dir)
-    return Group(overview(findings, problems, now_s), Text(note or ""))
+    screen, _, note = _report(findings, data_dir)
+    return Group(screen, Text(note or ""))
 
 
-def _texts_with_commands(findings: Findings, problems: Sequence[Topic], now_s: float) -> list[str]:
-    """List the texts that may name a command: the `problems`, and the warnings and the advice in `findings`."""
-    topics = [*problems, *warning_topics(findings, now_s)]
-    return [*texts_of(topics), findings.load.advice if findings.load else ""]
+def _report(
+    findings: Findings, data_dir: Path | None
+) -> tuple[RenderableType, list[Topic], str | None]:
+    """Return the overview of `findings`, their problems, and the reminder of `--data-dir` if one is needed."""
+    now_s = time.time()
+    problems, warnings = problem_topics(findings, now_s), warning_topics(findings, now_s)
+    texts = [*texts_of(problems + warnings), findings.load.advice if findings.load else ""]
+    return overview(findings, problems, warnings, now_s), problems, _data_dir_note(texts, data_dir)
 
 
 def _data_dir_note(texts: Sequence[str], data_dir: Path | None) -> str | None:

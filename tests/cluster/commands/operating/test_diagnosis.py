@@ -14,6 +14,7 @@ from cluster.commands.operating.diagnosis import (
     warning_topics,
 )
 from cluster.commands.operating.overview import overview
+from cluster.commands.operating.runbook import RunbookEntry
 from tests.jsonrpc.answers.samples import sample
 
 NOW_S: Final = 1_700_000_000
@@ -82,7 +83,8 @@ def drawn(view: dict[str, Any]) -> str:
     console = Console(width=80, highlight=False)
     with console.capture() as capture:
         findings = sample(Findings, view)
-        console.print(overview(findings, problem_topics(findings, NOW_S), NOW_S))
+        topics = problem_topics(findings, NOW_S), warning_topics(findings, NOW_S)
+        console.print(overview(findings, *topics, NOW_S))
     return capture.get()
 
 
@@ -290,6 +292,20 @@ def test_the_advice_for_what_is_away_fits_one_machine_or_several():
     said = " ".join(diagnose(several, NOW_S))
     assert all(each in said for each in ("quarkparsec run-host", "run-host --replace"))
     assert not any(each in said for each in ("launcher", "delete"))
+
+
+@pytest.mark.parametrize(
+    ("make", "host_answers", "entry"),
+    [
+        (cluster, False, RunbookEntry.ETCD_MEMBER_DOWN),
+        (on_hosts, True, RunbookEntry.ETCD_MEMBER_DOWN),
+        (on_hosts, False, RunbookEntry.PROCESS_DOWN),
+    ],
+)
+def test_an_etcd_member_leads_to_its_own_entry_unless_its_host_is_down(make, host_answers, entry):
+    view = make()
+    view["processes"].append(process("etcd", "etcd-1", 5) | {"hostAnswers": host_answers})
+    assert [topic.entry for topic in problem_topics(sample(Findings, view), NOW_S)] == [entry]
 
 
 def test_the_network_of_a_host_that_answers_is_not_blamed_for_its_etcd():
