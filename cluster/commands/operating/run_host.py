@@ -17,6 +17,7 @@ from cluster.configuration.cluster_file import load_config
 from cluster.etcd.member import members_here
 from cluster.hosts import own_etcd, running
 from cluster.hosts.bundle import unpack
+from cluster.hosts.first_start import check_begins_no_second_chain
 from cluster.hosts.joining import NewHost, join
 from cluster.hosts.replacing import take_over
 from cluster.hosts.roster_follower import RosterFollower
@@ -121,7 +122,9 @@ def main(
         check_backup_settings(config, directory.path)
         is_usual, declines_etcd = bundle is not None or is_new, runs_etcd is False
         runs_etcd = own_etcd.supervises(directory, config, runs_etcd, is_usual=is_usual)
-        if is_new and runs_etcd:
+        if not is_new:
+            check_begins_no_second_chain(console, directory, follower.identity)
+        elif runs_etcd:
             check_installed()
         if replaced_host is not None:
             take_over(console, directory, follower, replaced_host, new)

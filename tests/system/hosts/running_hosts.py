@@ -110,6 +110,12 @@ def view(host: int) -> Any:
         return None
 
 
+def backed_up_block(host: int) -> int:
+    """The last block that the continuous backup can restore, according to a host; -1 if there is none."""
+    backup = (view(host) or {}).get("backup") or {}
+    return int(backup["block"], 16) if backup.get("fullBlock") and backup["block"] else -1
+
+
 def _is_whole(found: Any, slaves: int) -> bool:
     return (
         found is not None

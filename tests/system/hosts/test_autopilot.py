@@ -16,7 +16,14 @@ from tests.patience import wait_for
 from tests.pausing import paused
 from tests.system.hosts.guide import MAIN_PART, Guide
 from tests.system.hosts.network import Network, address
-from tests.system.hosts.running_hosts import NEW_GENESIS, RunningHosts, url, view, wait_until_whole
+from tests.system.hosts.running_hosts import (
+    NEW_GENESIS,
+    RunningHosts,
+    backed_up_block,
+    url,
+    view,
+    wait_until_whole,
+)
 from tests.system.hosts.watching import wait_to_hear
 from tests.system.processes.json_rpc import JsonRpc
 from tests.system.processes.payers import ETHER, ask, pay, sign
@@ -58,11 +65,6 @@ def survives(host):
 def is_away(name, host):
     processes = (view(host) or {}).get("processes", ())
     return any(one["name"] == name and one["awaySince"] for one in processes)
-
-
-def backed_up_block(host):
-    backup = (view(host) or {}).get("backup") or {}
-    return int(backup["block"], 16) if backup.get("fullBlock") and backup["block"] else -1
 
 
 def join(guide, host):
