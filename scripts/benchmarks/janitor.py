@@ -31,6 +31,16 @@ def cleaned_up() -> Iterator[None]:
         yield
 
 
+def treat_kill_as_ctrl_c() -> None:
+    """Let SIGTERM interrupt this process like Ctrl-C, so that it stops its clusters.
+
+    SIGTERM can't raise KeyboardInterrupt itself, because uvloop drops an exception that comes while a connection is
+    being read. For SIGINT, asyncio cancels the main task instead, but only if that signal has Python's handler.
+    """
+    signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore it
+    signal.signal(signal.SIGTERM, lambda *_: signal.raise_signal(signal.SIGINT))
+
+
 def namespace_prefix() -> str:
     """Return how the names of this process's network namespaces must begin."""
     return f"{Path(tempfile.gettempdir()).name}-"

@@ -25,6 +25,28 @@ with cleaned_up():
     sys.stdin.read()
 """
 
+KILLED_WHILE_READING = """
+import asyncio, signal, socket, uvloop
+from benchmarks.janitor import treat_kill_as_ctrl_c
+
+class Reader(asyncio.Protocol):
+    def data_received(self, data):
+        signal.raise_signal(signal.SIGTERM)
+
+async def read():
+    near, far = socket.socketpair()
+    await asyncio.get_running_loop().create_connection(Reader, sock=near)
+    far.send(b"x")
+    await asyncio.sleep(20)
+
+signal.signal(signal.SIGINT, signal.SIG_IGN)
+treat_kill_as_ctrl_c()
+try:
+    uvloop.run(read())
+except KeyboardInterrupt:
+    print("interrupted")
+"""
+
 
 def is_alive(process):
     try:
@@ -62,3 +84,10 @@ def test_a_paused_child_and_the_files_go_but_a_neighbour_stays(tmp_path, is_kill
             assert time.monotonic() < deadline_s
         assert neighbour.poll() is None
         neighbour.kill()
+
+
+@pytest.mark.processes
+def test_a_kill_ends_a_benchmark_in_the_background_while_it_reads_an_answer():
+    environment = os.environ | {"PYTHONPATH": f"{ROOT}:{ROOT / 'scripts'}"}
+    said = subprocess.check_output([sys.executable, "-c", KILLED_WHILE_READING], env=environment)
+    assert said == b"interrupted\n"
