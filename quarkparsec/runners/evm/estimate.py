@@ -183,6 +183,7 @@ class _Estimator:
             return True
         # Each sample costs a run. So only cached ones are used while the call may simply need a little more gas.
         # That is unlikely once it has spent as much as with plenty, or has a limit well above that.
+        # A frame that fails only here is the usual sign of too little gas, so the limit must then be higher still.
         has_failures = trial.failed_frames > plenty.failed_frames
         ample = plenty.spent * 3 // 2 if has_failures else _guess(plenty.spent)
         may_run = trial.spent == plenty.spent or gas_limit >= ample
