@@ -125,7 +125,7 @@ class DrivenShard:
             )
         )
 
-    def open(self, epoch: int = 1, attempt: int = 0) -> list[Said]:
+    def open(self, epoch: int = 1, attempt: int = 0, rules: bytes = b"") -> list[Said]:
         return self.give(
             wire.Open(
                 ShardId(0),
@@ -137,6 +137,7 @@ class DrivenShard:
                 self.shard_count,
                 tuple(map(ShardId, range(self.shard_count))),
                 wire.Tickets(1_000 * attempt, 1, 1_000),
+                rules=rules,
             )
         )
 
