@@ -16,13 +16,21 @@ from quarkparsec.codec.durations import parse_duration_ms
 from quarkparsec.errors import InvalidInput
 from quarkparsec.jsonrpc.methods.development.table import DEVELOPMENT_METHODS
 from quarkparsec.jsonrpc.methods.rpc import namespace_of
-from quarkparsec.jsonrpc.methods.table import unknown_namespaces_warning
-from quarkparsec.jsonrpc.users import EVERYTHING, READ_METRICS, check_permission, check_user_name
+from quarkparsec.jsonrpc.methods.table import METHODS, unknown_namespaces_warning
+from quarkparsec.jsonrpc.users import (
+    EVERYTHING,
+    READ_METRICS,
+    check_permission,
+    check_user_name,
+    permission_for,
+)
 
 LIFETIME_DAYS_MAX: Final = 36_500
 """The longest lifetime of a token. More is surely a mistake, and other programs couldn't show the date."""
 
 _DAY_S: Final = 86_400
+_METHODS: Final = (*METHODS, *DEVELOPMENT_METHODS, READ_METRICS)
+"""The methods that a token can allow, except the live page's."""
 _OTHER_NAMESPACES: Final = frozenset(
     ("*", "page", *map(namespace_of, (READ_METRICS, *DEVELOPMENT_METHODS)))
 )
@@ -72,6 +80,11 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
     named = {permission.partition(":")[0] for permission in permissions}
     if mistyped := unknown_namespaces_warning(named - _OTHER_NAMESPACES):
         click.echo(f"Warning: {mistyped}", err=True)
+    elif unknown := ", ".join(filter(_names_no_method, permissions)):
+        click.echo(
+            f"Warning: no method has the permission {unknown}; that of eth_blockNumber is eth:blockNumber",
+            err=True,
+        )
     if not config.authentication:
         click.echo(
             "Warning: this cluster doesn't require tokens until it is started with "
@@ -79,6 +92,12 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
             err=True,
         )
     click.echo(token)
+
+
+def _names_no_method(permission: str) -> bool:
+    """Return whether `permission` is for a single method that doesn't exist."""
+    namespace, _, name = permission.partition(":")
+    return name != "*" and namespace != "page" and permission not in map(permission_for, _METHODS)
 
 
 def _parse_lifetime(duration: str) -> int:

@@ -40,6 +40,21 @@ def test_a_mistyped_namespace_gets_a_warning(directory, permissions, warns):
 
 
 @pytest.mark.parametrize(
+    ("permissions", "warns"),
+    [
+        ("eth:blocknumber", True),
+        ("eth:eth_blockNumber", True),
+        ("metrics:raed", True),
+        ("eth:blockNumber,metrics:read,evm:mine,page:getHistory,qp:*,*:*", False),
+    ],
+)
+def test_a_mistyped_method_gets_a_warning(directory, permissions, warns):
+    words = ["ann", "--permissions", permissions, "--data-dir", str(directory.path)]
+    done = CliRunner().invoke(new_token.main, words)
+    assert (done.exit_code, "no method has the permission" in done.output) == (0, warns)
+
+
+@pytest.mark.parametrize(
     ("words", "reason"),
     [
         (("new-token", ""), "a user's name has"),
