@@ -316,6 +316,9 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """The `name` and the new `host` of the etcd member that is moving. Launchers write it."""
     backup: Backup | msgspec.UnsetType = msgspec.UNSET
     """If it is there, the leading master keeps [a continuous backup](../how-to/continuous-backup.md)."""
+    for_restore: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether the chain comes [from a backup](../how-to/three-hosts.md#new-hosts-from-a-backup), so that `run-host`
+    never begins it from the genesis file."""
 
     @property
     def hosts(self) -> set[str]:

@@ -1,7 +1,7 @@
 """A cluster on several hosts: how hosts are set up, run, join, retire and replace others.
 
 bundle            the archive from which a new host is set up
-first_start       refuses a new chain that would be behind its backup
+first_start       refuses a new chain where a backup has one
 running           runs one host's processes
 roster_follower   keeps a host's cluster.json in step with the roster
 own_etcd          this host's etcd member

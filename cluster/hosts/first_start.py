@@ -1,4 +1,4 @@
-"""The check that keeps hosts without data from beginning a chain anew, while its continuous backup has blocks."""
+"""The check that keeps hosts without data from beginning a chain anew, while a backup has its blocks."""
 
 import time
 from contextlib import closing
@@ -12,53 +12,62 @@ from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.master.consensus.etcd_client import Etcd, etcd_access
 from cluster.master.consensus.etcd_log import EtcdLog
-from quarkparsec.errors import QuarkparsecError
-from quarkparsec.maintenance.backups.ownership import BehindBackup, check_new_chain_hides_nothing
+from quarkparsec.errors import QuarkparsecError, Rejected
+from quarkparsec.maintenance.backups.ownership import hidden_by_new_chain
 from quarkparsec.maintenance.backups.repository import Repository
 
 OTHER_HOSTS_S: Final = 30
 """How long a host without data waits for the others. After a power cut, all of them start at once."""
 
 _POLL_S: Final = 0.5
+_ADVICE: Final = (
+    "If other hosts have the chain, start them first. Otherwise restore it on every host, as "
+    "docs/how-to/three-hosts.md#new-hosts-from-a-backup says"
+)
 
 
 def check_begins_no_second_chain(
     console: Console, directory: DataDirectory, identity: Identity
 ) -> None:
-    """Raise BehindBackup if this host's master has no chain, the backup has one, and no running hosts have it."""
+    """Raise Rejected if this host's master has no chain, although one must exist, and no running hosts have it."""
     config = identity.config
-    has_master = any(is_ours(master.host) for master in config.masters)
-    if directory.chains or config.follow or not has_master:
+    if directory.chains or not any(is_ours(master.host) for master in config.masters):
         return
     # The backup is read first: if the other hosts have just written it, their log is in etcd already.
     if (refusal := _refusal_of_new_chain(identity)) is None or _has_root_log(identity):
         return
     if config.etcd is not None:
         console.print(
-            "The backup has blocks, but this host has none. Waiting for the other hosts…"
+            "This host has no chain, and may not begin one. Waiting for the other hosts…"
         )
         deadline_s = time.monotonic() + OTHER_HOSTS_S
         while time.monotonic() < deadline_s:
             time.sleep(_POLL_S)
             if _has_root_log(identity):
                 return
-    raise BehindBackup(f"{refusal}. If other hosts have the chain, start them first")
+    raise Rejected(refusal)
 
 
-def _refusal_of_new_chain(identity: Identity) -> BehindBackup | None:
-    """Return why the backup allows no new chain; None if it does, or if it can't be read."""
-    if not (backup := identity.config.backup):
+def _refusal_of_new_chain(identity: Identity) -> str | None:
+    """Return why this cluster may not begin a chain, and what to do; None if it may."""
+    config, genesis = identity.config, identity.genesis
+    if config.for_restore:
+        return f"this cluster was made with --for-restore, but this host has restored nothing. {_ADVICE}"
+    if not config.backup or config.follow:  # a new follower catches up instead
         return None
-    genesis = identity.genesis
     try:
-        repository = Repository(open_place(backup.to, identity.folder))
+        repository = Repository(open_place(config.backup.to, identity.folder))
         repository.check_chain(genesis)
-        check_new_chain_hides_nothing(repository, genesis.first_block, backup.take_over or 0)
-    except BehindBackup as refusal:
-        return refusal
+        hidden = hidden_by_new_chain(repository, genesis.first_block, config.backup.take_over or 0)
     except QuarkparsecError, OSError:  # the leading master reports such a fault, and keeps trying
-        pass
-    return None
+        return None
+    if hidden is None:
+        return None
+    cause, latest = hidden
+    return (
+        f"{cause}. {_ADVICE}. To go on without the stored blocks, set backup.take_over to {latest} in each "
+        "host's cluster.json; a new host gets that file by unpacking the bundle with tar"
+    )
 
 
 def _has_root_log(identity: Identity) -> bool:

@@ -83,6 +83,11 @@ from quarkparsec.root.topology import first_topology
     type=UserPath(),
     help="Also write this file, such as cluster.tgz, for quarkparsec run-host --bundle. It holds every secret.",
 )
+@click.option(
+    "--for-restore",
+    is_flag=True,
+    help="The hosts will restore a backup. One whose restore has failed then can't begin the chain anew.",
+)
 @data_dir_option
 @click.option(
     "--rpc-port",
@@ -151,6 +156,8 @@ def main(
         click.echo(
             f"Written to {directory.path} and {bundle}. Copy that file to the other hosts, and keep it secret."
         )
+        if config.for_restore:
+            click.echo(f"On each host, run tar xzf {bundle.name}, and restore the backup.")
         click.echo(f"Start each host with: quarkparsec run-host --bundle {bundle.name}")
 
 
@@ -167,7 +174,9 @@ def _build_config(host_arguments: Sequence[str], options: dict[str, Any]) -> Clu
     hosts = order_by_zone_spread([host for host, _, _ in parts], zones)
     rpc_ports = RpcPorts(options["rpc_port"], options["admin_port"])
     config = config_of_hosts(hosts, options["replicas"], rpc_ports, options["slaves"])
-    return replace(config, zones=zones or UNSET, autopilot=True)
+    return replace(
+        config, zones=zones or UNSET, autopilot=True, for_restore=options["for_restore"] or UNSET
+    )
 
 
 def _survival_line(config: ClusterConfig, shards: int) -> str:

@@ -325,14 +325,23 @@ class TimelineOpener:
 def check_new_chain_hides_nothing(
     repository: Repository, first_block: int, takes_over: int
 ) -> None:
-    """Raise BehindBackup if a current timeline of `repository` goes beyond `first_block`, with which a new chain
-    begins, unless the operator `takes_over` the latest timeline."""
+    """Raise BehindBackup if `hidden_by_new_chain` finds blocks."""
+    if hidden := hidden_by_new_chain(repository, first_block, takes_over):
+        raise _behind_error(*hidden)
+
+
+def hidden_by_new_chain(
+    repository: Repository, first_block: int, takes_over: int
+) -> tuple[str, int] | None:
+    """If a current timeline of `repository` goes beyond `first_block`, with which a new chain begins, return a text
+    that says so, and the latest timeline. Return None otherwise, or if the operator `takes_over` that timeline."""
     ends = current_ends(repository, repository.timelines())
     if ends and takes_over != max(ends):
         timeline, end = max(ends.items(), key=lambda found: found[1].number)
         if end.number > first_block:
             reach = f"timeline {timeline} of {repository} reaches block {end.number}"
-            raise _behind_error(f"a new chain would be behind its backup: {reach}", max(ends))
+            return f"a new chain would be behind its backup: {reach}", max(ends)
+    return None
 
 
 def _behind_error(cause: str, latest: int) -> BehindBackup:

@@ -54,10 +54,13 @@ def test_an_emptied_host_gets_the_chain_from_the_others_and_never_begins_it_anew
             guide.lose(host)
         guide.enter(1, f"quarkparsec restore {place} --print-genesis > genesis.json")
         guide.enter(
-            1, f"quarkparsec new-cluster --genesis genesis.json --bundle cluster.tgz {ADDRESSES}"
+            1,
+            f"quarkparsec new-cluster --for-restore --genesis genesis.json --bundle cluster.tgz {ADDRESSES}",
         )
         for host in HOSTS[1:]:
             guide.enter(1, f"scp cluster.tgz {address(host)}:quarkparsec/")
+        guide.enter(1, f"! {RUN}")  # this cluster has no backup to compare with
+        assert "this host has restored nothing" in " ".join(guide.said(1).split())
         for host in HOSTS:
             guide.enter(host, f"tar xzf cluster.tgz; quarkparsec restore {place}")
         for host in HOSTS:
