@@ -21,8 +21,8 @@ OTHER_HOSTS_S: Final = 30
 
 _POLL_S: Final = 0.5
 _ADVICE: Final = (
-    "If other hosts have the chain, start them first. Otherwise restore it on every host, as "
-    "docs/how-to/three-hosts.md#new-hosts-from-a-backup says"
+    "Restore the chain on each host that lacks it, as docs/how-to/three-hosts.md#new-hosts-from-a-backup says. "
+    "Only if the other hosts have made blocks already, it is enough to start them first"
 )
 
 

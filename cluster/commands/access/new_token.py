@@ -80,7 +80,7 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
     named = {permission.partition(":")[0] for permission in permissions}
     if mistyped := unknown_namespaces_warning(named - _OTHER_NAMESPACES):
         click.echo(f"Warning: {mistyped}", err=True)
-    elif unknown := ", ".join(filter(_names_no_method, permissions)):
+    if unknown := ", ".join(filter(_names_no_method, permissions)):
         click.echo(
             f"Warning: no method has the permission {unknown}; that of eth_blockNumber is eth:blockNumber",
             err=True,
@@ -95,9 +95,10 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
 
 
 def _names_no_method(permission: str) -> bool:
-    """Return whether `permission` is for a single method that doesn't exist."""
+    """Return whether `permission` is for a single method that its namespace doesn't have."""
     namespace, _, name = permission.partition(":")
-    return name != "*" and namespace != "page" and permission not in map(permission_for, _METHODS)
+    known = [permission_for(method) for method in _METHODS if namespace_of(method) == namespace]
+    return bool(known) and name != "*" and permission not in known
 
 
 def _parse_lifetime(duration: str) -> int:

@@ -295,9 +295,11 @@ def _missing_settings(directory: DataDirectory, genesis: Genesis) -> Iterator[st
     """Yield a note for each setting or key that the old cluster may have had, but that no backup contains."""
     config = load_config(directory.config)
     if genesis.producer is not None and not config.follow:
+        has_key = (directory.path / KEY_FILE).exists()
+        copying = "" if has_key else f"have copied that key into {directory.path}, and "
         yield (
-            f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until you have copied that key "
-            f"into {directory.path}, and have run `quarkparsec handover --resume`; if it has followers, "
+            f"a backup has neither {KEY_FILE} nor --follow. A producer signs nothing until you {copying}"
+            "have run `quarkparsec handover --resume`; if it has followers, "
             "catch up from them first (docs/how-to/handover.md#after-a-restore)"
         )
     if config.retention is None:

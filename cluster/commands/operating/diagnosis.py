@@ -553,7 +553,7 @@ def _stopped_etcd_members(view: Findings, now_s: float) -> Iterator[str]:
         if _is_multi_host(view):
             remedy = (
                 f"Its host is reachable, so read logs/{process.name}.log there, and check that its disk takes "
-                "writes, and that ports 2379 and 2380 are open. "
+                "writes, and that ports 2379 and 2380 are open. If it hangs, kill it. "
                 "If its data is outdated or damaged, run-host rebuilds it once the disk works."
             )
         else:

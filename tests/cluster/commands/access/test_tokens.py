@@ -45,6 +45,7 @@ def test_a_mistyped_namespace_gets_a_warning(directory, permissions, warns):
         ("eth:blocknumber", True),
         ("eth:eth_blockNumber", True),
         ("metrics:raed", True),
+        ("eth:blocknumber,eht:*", True),
         ("eth:blockNumber,metrics:read,evm:mine,page:getHistory,qp:*,*:*", False),
     ],
 )
