@@ -31,11 +31,8 @@ LIFETIME_DAYS_MAX: Final = 36_500
 _DAY_S: Final = 86_400
 _METHODS: Final = (*METHODS, *DEVELOPMENT_METHODS, READ_METRICS)
 """The methods that a token can allow, except the live page's."""
-_OTHER_NAMESPACES: Final = frozenset(
-    ("*", "page", *map(namespace_of, (READ_METRICS, *DEVELOPMENT_METHODS)))
-)
-"""What a permission may name beside the namespaces of `--http.api`: all, the live page's, `/metrics`, and a
-development chain's."""
+_NAMESPACES: Final = frozenset(("*", "page", *map(namespace_of, _METHODS)))
+"""What a permission may name."""
 
 
 @click.command(cls=Command, examples=["new-token ann --expires-in 90d"])
@@ -78,7 +75,7 @@ def main(user: str, permissions: tuple[str, ...], expires_in: str, data_dir: Pat
     if is_new:
         click.echo(f"Created {key}. Every host of the cluster needs this same file.", err=True)
     named = {permission.partition(":")[0] for permission in permissions}
-    if mistyped := unknown_namespaces_warning(named - _OTHER_NAMESPACES):
+    if mistyped := unknown_namespaces_warning(named - _NAMESPACES):
         click.echo(f"Warning: {mistyped}", err=True)
     if unknown := ", ".join(filter(_names_no_method, permissions)):
         click.echo(
