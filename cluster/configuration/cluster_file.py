@@ -317,8 +317,8 @@ class ClusterConfig(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     backup: Backup | msgspec.UnsetType = msgspec.UNSET
     """If it is there, the leading master keeps [a continuous backup](../how-to/continuous-backup.md)."""
     for_restore: bool | msgspec.UnsetType = msgspec.UNSET
-    """Whether the chain comes [from a backup](../how-to/three-hosts.md#new-hosts-from-a-backup), so that `run-host`
-    never begins it from the genesis file."""
+    """Whether the chain comes [from a backup](../how-to/three-hosts.md#new-hosts-from-a-backup), so that no master
+    begins it from the genesis file."""
 
     @property
     def hosts(self) -> set[str]:

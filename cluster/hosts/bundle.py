@@ -22,7 +22,9 @@ from cluster.local.directory.rollback import Rollback
 from quarkparsec.errors import InvalidInput, Rejected
 from quarkparsec.wire.session import SECRET_BYTES
 
-_PUBLIC: Final = r"genesis\.(json|summary)|withdrawn-tokens\.txt|etcd/(cert\.pem|[^/]+\.yml)"
+_PUBLIC: Final = (
+    r"genesis\.(json|summary)|(withdrawn-tokens|backup-place)\.txt|etcd/(cert\.pem|[^/]+\.yml)"
+)
 _FILES: Final = re.compile(
     rf"{_PUBLIC}|cluster\.json|secret|jwt\.hex|(producer|faucet|token)\.key|etcd/(key\.pem|password)"
 )

@@ -1,7 +1,10 @@
-"""The check that keeps hosts without data from beginning a chain anew, while a backup has its blocks."""
+"""Refuses the first start of a host whose master would begin a chain that exists already.
+
+The master would only wait (cluster/master/existing_chain.py), and by then the host has data that a restore refuses.
+The launcher can also read the continuous backup, which a master never does.
+"""
 
 import time
-from contextlib import closing
 from typing import Final
 
 from rich.console import Console
@@ -10,8 +13,7 @@ from cluster.backups.place import open_place
 from cluster.bus.identity import Identity
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
-from cluster.master.consensus.etcd_client import Etcd, etcd_access
-from cluster.master.consensus.etcd_log import EtcdLog
+from cluster.master.existing_chain import POLL_S, has_root_log, why_chain_exists
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.maintenance.backups.ownership import hidden_by_new_chain
 from quarkparsec.maintenance.backups.repository import Repository
@@ -19,7 +21,6 @@ from quarkparsec.maintenance.backups.repository import Repository
 OTHER_HOSTS_S: Final = 30
 """How long a host without data waits for the others. After a power cut, all of them start at once."""
 
-_POLL_S: Final = 0.5
 _ADVICE: Final = (
     "Restore the chain on each host that lacks it, as docs/how-to/three-hosts.md#new-hosts-from-a-backup says. "
     "Only if the other hosts have made blocks already, it is enough to start them first"
@@ -34,7 +35,7 @@ def check_begins_no_second_chain(
     if directory.chains or not any(is_ours(master.host) for master in config.masters):
         return
     # The backup is read first: if the other hosts have just written it, their log is in etcd already.
-    if (refusal := _refusal_of_new_chain(identity)) is None or _has_root_log(identity):
+    if (refusal := _refusal_of_new_chain(identity)) is None or has_root_log(identity):
         return
     if config.etcd is not None:
         console.print(
@@ -42,40 +43,34 @@ def check_begins_no_second_chain(
         )
         deadline_s = time.monotonic() + OTHER_HOSTS_S
         while time.monotonic() < deadline_s:
-            time.sleep(_POLL_S)
-            if _has_root_log(identity):
+            time.sleep(POLL_S)
+            if has_root_log(identity):
                 return
     raise Rejected(refusal)
 
 
 def _refusal_of_new_chain(identity: Identity) -> str | None:
     """Return why this cluster may not begin a chain, and what to do; None if it may."""
+    # Taking the backup over wouldn't let a cluster start that was made for a restore.
+    if not identity.config.for_restore and (hidden := _hidden_blocks(identity)):
+        cause, latest = hidden
+        return (
+            f"{cause}. {_ADVICE}. To go on without the stored blocks, set backup.take_over to {latest} in each "
+            "host's cluster.json; a new host gets that file by unpacking the bundle with tar"
+        )
+    if reason := why_chain_exists(identity):
+        return f"{reason}. {_ADVICE}. A new chain needs a new bundle, from quarkparsec new-cluster"
+    return None
+
+
+def _hidden_blocks(identity: Identity) -> tuple[str, int] | None:
+    """Return what `hidden_by_new_chain` finds in the continuous backup; None if that can't be read."""
     config, genesis = identity.config, identity.genesis
-    if config.for_restore:
-        return f"this cluster was made with --for-restore, but this host has restored nothing. {_ADVICE}"
     if not config.backup or config.follow:  # a new follower catches up instead
         return None
     try:
         repository = Repository(open_place(config.backup.to, identity.folder))
         repository.check_chain(genesis)
-        hidden = hidden_by_new_chain(repository, genesis.first_block, config.backup.take_over or 0)
+        return hidden_by_new_chain(repository, genesis.first_block, config.backup.take_over or 0)
     except QuarkparsecError, OSError:  # the leading master reports such a fault, and keeps trying
         return None
-    if hidden is None:
-        return None
-    cause, latest = hidden
-    return (
-        f"{cause}. {_ADVICE}. To go on without the stored blocks, set backup.take_over to {latest} in each "
-        "host's cluster.json; a new host gets that file by unpacking the bundle with tar"
-    )
-
-
-def _has_root_log(identity: Identity) -> bool:
-    """Return whether etcd answers, and a master has written this chain's log there."""
-    try:
-        if (access := etcd_access(identity, tries_all_hosts=True)) is None:
-            return False
-        with closing(Etcd(access)) as etcd:
-            return EtcdLog(etcd, identity.genesis.hash).state().last is not None
-    except QuarkparsecError:
-        return False

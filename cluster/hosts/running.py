@@ -33,6 +33,7 @@ from cluster.local.directory.own_urls import public_url
 from cluster.local.launcher import processes, watch
 from cluster.local.supervisor.readiness import Readiness
 from cluster.local.supervisor.watchdog import Child, Watchdog, etcd_child
+from cluster.master.used_place import USED_PLACE_FILE
 from cluster.network.keys import KEY_FILE
 from cluster.runtime.logs import LogOptions
 from cluster.runtime.signals import stop_signal
@@ -217,17 +218,21 @@ async def _register(host: Host) -> None:
 
 
 async def _keep_bundle(console: Console, host: Host, has_changed: asyncio.Event) -> None:
-    """Keep the bundle up to date: the hosts, the secrets, and the withdrawn tokens, which a new host must refuse.
+    """Keep the bundle up to date: the hosts, the secrets, the withdrawn tokens, and that the backup has begun.
 
     `has_changed` is set after a change of the hosts. Packing may take long, so nothing waits for it.
     """
     is_missing = host.bundle is not None and not host.bundle.exists()
     has_history = host.follower.roster.history or host.config.host_changes
-    if is_missing or has_history or former_marks(host.directory.path):
+    has_backup = (host.directory.path / USED_PLACE_FILE).exists()
+    if is_missing or has_history or has_backup or former_marks(host.directory.path):
         has_changed.set()  # these may have changed while this host was off
     users = Authentication()
     files = [host.directory.secret, host.directory.token]
-    files += [host.directory.path / name for name in (users.key, users.withdrawn, KEY_FILE)]
+    files += [
+        host.directory.path / name
+        for name in (users.key, users.withdrawn, KEY_FILE, USED_PLACE_FILE)
+    ]
     packed = version_of(files)
     while True:
         if packed != (packed := version_of(files)) or has_changed.is_set():

@@ -14,5 +14,7 @@ shard_failover         promotes replicas
 moves, splits          move and split shards
 autopilot              carries out the autopilot's steps, with control_plane and spreading
 backup_supervisor      runs the continuous backup
+used_place             the note that the backup has begun
+existing_chain         keeps a master without data from beginning a second chain
 copy_stamp             detects a database that was restored from a file backup
 """

@@ -8,7 +8,6 @@ import asyncio
 import logging
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
-from hashlib import sha256
 from typing import Final
 
 import msgspec
@@ -17,12 +16,11 @@ from msgspec.structs import replace
 from cluster.backups.writer_link import WriterReport, child_environment, command_of
 from cluster.bus.identity import Identity
 from cluster.command_line.progress import say_while_stopping
-from cluster.disk import bounded
-from cluster.disk.durable import write_file
+from cluster.master.used_place import UsedPlace
 from cluster.runtime.driver import now_ms
 from cluster.runtime.exit_status import explain
 from quarkparsec.codec.json_text import read_typed_json
-from quarkparsec.errors import MALFORMED, InvalidInput
+from quarkparsec.errors import MALFORMED
 from quarkparsec.maintenance.backups.settings import parse_bucket_url, parse_period_s
 from quarkparsec.primitives.restarts import Restarts
 from quarkparsec.root.health import NOBODY
@@ -45,9 +43,6 @@ NOTICE_MS: Final = 5_000
 
 WARNING_INTERVAL_MS: Final = 60_000
 """While the backup fails, a further reason is logged after this time. Each attempt may name another file."""
-
-USED_PLACE_FILE: Final = "backup-place.txt"
-"""The file with a hash of the backup destination that this data directory's cluster has written to."""
 
 log = logging.getLogger("backup")
 
@@ -77,14 +72,8 @@ class BackupSupervisor:
         """What the backup lacked when this master lost its leadership, if anything."""
         self._restore_fault = ""
         """Why a restore would fail, if the writer has found that at its end."""
-        self._place: Final = (
-            sha256(self._settings.to.encode()).hexdigest()[:16] if self._settings else ""
-        )
-        self._marker_file: Final = identity.folder / USED_PLACE_FILE
-        statuses = (process.upkeep.backup for process in before.processes)
-        self._has_begun = any(
-            status is not None and status.place == self._place for status in statuses
-        )
+        self._place: Final = UsedPlace(identity)
+        self._has_begun = self._place.is_reported_in(before)
         """Whether the cluster is known to have written to this destination."""
         self._warned_ms = -WARNING_INTERVAL_MS
         if self._settings:
@@ -97,7 +86,7 @@ class BackupSupervisor:
         status = replace(
             self._status,
             lag_s=self._lag_s(),
-            place=self._place if self._has_begun else "",
+            place=self._place.digest if self._has_begun else "",
             is_encrypted=bool(self._settings.public_keys),
         )
         if not status.fault and now_ms() - self._reported_ms > SILENCE_MS:
@@ -113,8 +102,7 @@ class BackupSupervisor:
     async def running(self) -> AsyncIterator[None]:
         """Keep a writer running. If the task is cancelled, as by Ctrl-C, that still stores the last blocks."""
         if not self._settings:
-            with suppress(OSError):  # so that a later backup may begin anew in the same place
-                self._marker_file.unlink(missing_ok=True)
+            self._place.forget()
             yield
             return
         supervising = asyncio.create_task(self._supervise())
@@ -182,10 +170,7 @@ class BackupSupervisor:
     async def _supervise(self) -> None:
         """Run the writer, and restart it with a back-off whenever it exits."""
         restarts = Restarts()
-        with suppress(OSError, InvalidInput):
-            self._has_begun |= (
-                bounded.read_file(self._marker_file, bounded.NOTE) == self._place.encode()
-            )
+        self._has_begun |= self._place.is_noted()
         while True:
             started_ms = now_ms()
             try:
@@ -217,10 +202,7 @@ class BackupSupervisor:
                 self._reported_ms, self._restore_fault = now_ms(), report.restore_fault
                 if report.status.timeline and not is_marked:
                     self._has_begun = is_marked = True
-                    with suppress(OSError):
-                        await asyncio.to_thread(
-                            write_file, self._marker_file, self._place.encode()
-                        )
+                    await asyncio.to_thread(self._place.note)
                 if report.status.timeline:
                     self._machine.window.needed_from = report.needed_from
                     self._update_status(report.status)

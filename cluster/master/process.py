@@ -24,6 +24,7 @@ from cluster.master.consensus.etcd_client import Access, Etcd, etcd_access
 from cluster.master.consensus.etcd_log import Deposed, EtcdLog, LogStore, prefix_of
 from cluster.master.consensus.leadership import Leadership
 from cluster.master.copy_stamp import CopyStamp
+from cluster.master.existing_chain import until_database_may_be_made
 from cluster.master.health import HealthMonitor
 from cluster.master.leading import Master
 from cluster.master.loss_monitor import PacketLossMonitor
@@ -93,6 +94,7 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
     masters, it restarts with an empty database, and copies the chain from them.
     """
     access = checked_etcd_access(identity, name)
+    await until_database_may_be_made(identity, name)
     meter = MasterMeter(identity.folder / name)
     await asyncio.to_thread(delete_draft, identity.folder, name)
     while True:

@@ -38,6 +38,7 @@ from cluster.master.consensus.etcd_log import EtcdLog
 from cluster.master.consensus.leadership import Leadership
 from cluster.master.loss_monitor import PacketLossMonitor
 from cluster.master.upkeep import master_upkeep
+from cluster.master.used_place import UsedPlace
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import boot_time_ms, now_ms
 from quarkparsec.errors import DiskFault, InvalidInput, Rejected, Unavailable, answer_of
@@ -238,6 +239,7 @@ class StandbyLink:
         self._credentials: Final = identity.credentials(Role.MASTER, name)
         self._folder: Final = identity.folder / name
         self._has_backup_setting: Final = bool(identity.config.backup)
+        self._place: Final = UsedPlace(identity)
         self._head: Final = head
         self._meter: Final = meter
         self._master: Connection | None = None
@@ -246,6 +248,8 @@ class StandbyLink:
         """Report to whichever master leads, until the task is cancelled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(LeadingMaster(self).follow(self._masters, self._credentials))
+            if self._has_backup_setting:
+                tasks.create_task(self._note_used_place())
             while True:
                 await asyncio.sleep(REPORT_MS / 1000)
                 self._report()
@@ -283,6 +287,12 @@ class StandbyLink:
         self._master = self._reported_ms = None
 
     # --- within
+
+    async def _note_used_place(self) -> None:
+        """Note on this host, too, that the backup has begun, once the leading master says so."""
+        while not self._place.is_reported_in(self.last_health):  # noqa: ASYNC110 - as often as reports come
+            await asyncio.sleep(REPORT_MS / 1000)
+        await asyncio.to_thread(self._place.note)
 
     def _report(self) -> None:
         if self._master is not None:

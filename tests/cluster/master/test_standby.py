@@ -12,7 +12,7 @@ import msgspec
 import pytest
 
 from cluster.bus.identity import Identity
-from cluster.configuration.cluster_file import CONFIG_FILE, MasterConfig, save_config
+from cluster.configuration.cluster_file import CONFIG_FILE, Backup, MasterConfig, save_config
 from cluster.disk.leveldb import LevelDBStore
 from cluster.master.consensus.etcd_client import Etcd, delete, load_access
 from cluster.master.consensus.etcd_log import Deposed, EtcdLog
@@ -21,6 +21,7 @@ from cluster.master.health import HealthMonitor
 from cluster.master.loss_monitor import PacketLossMonitor
 from cluster.master.process import run_master
 from cluster.master.standby import Standby
+from cluster.master.used_place import UsedPlace
 from quarkparsec.errors import Corrupt, Rejected
 from quarkparsec.root.genesis import open_root_chain
 from quarkparsec.root.store import RootStore, block_batch
@@ -127,6 +128,37 @@ def test_a_chain_made_by_one_master_is_copied_and_continued(
         assert RootStore(database).term() >= 2
     assert blocks(identity, "master-1") == blocks(identity, "master-0")
     assert len(blocks(identity, "master-1")) == BLOCKS + 1
+
+
+def with_config(identity, **fields):
+    config = msgspec.structs.replace(identity.config, **fields)
+    save_config(identity.folder / CONFIG_FILE, config)
+    return identity._replace(config=config)
+
+
+@pytest.mark.usefixtures("_lasting_lease")
+def test_a_master_that_has_restored_nothing_waits_for_one_that_has_the_chain(identity, caplog):
+    identity = with_config(identity, for_restore=True)
+
+    async def scene() -> None:
+        async with running(identity, "master-0"):
+            await until_logged(caplog, "has restored nothing; waiting for a master")
+        assert not (identity.folder / "master-0").exists(), "a restore would refuse that"
+        extend(identity, "master-0", 10)
+        async with running(identity, "master-1"):
+            await until_logged(caplog, "has restored nothing; waiting for a master")
+            async with running(identity, "master-0"):
+                await until_logged(caplog, "following master-0")
+
+    run_steadily(scene())
+    assert len(blocks(identity, "master-1")) == 11
+
+
+def test_a_single_master_without_data_refuses_once_its_backup_has_begun(tmp_path):
+    identity = with_config(make_identity(tmp_path / "data"), backup=Backup("/mnt/away"))
+    UsedPlace(identity).note()
+    with pytest.raises(Rejected, match=r"has stored a chain in /mnt/away.*quarkparsec restore"):
+        run_steadily(run_master(identity, "master-0", asyncio.Event()))
 
 
 @pytest.mark.usefixtures("_lasting_lease")

@@ -1,6 +1,7 @@
 """Hosts without data start beside a continuous backup that has blocks."""
 
 import shutil
+import tarfile
 from functools import partial
 
 import pytest
@@ -24,6 +25,11 @@ def receipt_of(name):
     return ask(JsonRpc(url(1)), "eth_getTransactionReceipt", name)
 
 
+def knows_of_backup(bundle):
+    with tarfile.open(bundle) as archive:
+        return "data/backup-place.txt" in archive.getnames()
+
+
 def test_an_emptied_host_gets_the_chain_from_the_others_and_never_begins_it_anew(tmp_path):
     skip_without_etcd()
     (place := tmp_path / "backup").mkdir()
@@ -39,6 +45,8 @@ def test_an_emptied_host_gets_the_chain_from_the_others_and_never_begins_it_anew
         receipt = wait_for(partial(receipt_of, name), "no receipt")
         block = int(receipt["blockNumber"], 16)
         wait_for(lambda: backed_up_block(1) >= block, "the payment isn't backed up")
+        for host in HOSTS:
+            wait_for(partial(knows_of_backup, guide.home(host) / "cluster.tgz"), "no note")
 
         empty(3)
         guide.enter(3, RUN, keeps_running=True)
@@ -50,6 +58,12 @@ def test_an_emptied_host_gets_the_chain_from_the_others_and_never_begins_it_anew
         assert "a new chain would be behind its backup" in " ".join(guide.said(1).split())
         assert (view(1), (guide.home(1) / "data").exists()) == (None, False)
 
+        mounted = place.rename(tmp_path / "unmounted")
+        place.mkdir()
+        guide.enter(1, f"! {RUN}")
+        assert "this cluster has stored a chain in" in " ".join(guide.said(1).split())
+        mounted.replace(place)
+
         for host in HOSTS:
             guide.lose(host)
         guide.enter(1, f"quarkparsec restore {place} --print-genesis > genesis.json")
@@ -59,7 +73,7 @@ def test_an_emptied_host_gets_the_chain_from_the_others_and_never_begins_it_anew
         )
         for host in HOSTS[1:]:
             guide.enter(1, f"scp cluster.tgz {address(host)}:quarkparsec/")
-        guide.enter(1, f"! {RUN}")  # this cluster has no backup to compare with
+        guide.enter(1, f"! {RUN}")
         assert "this host has restored nothing" in " ".join(guide.said(1).split())
         for host in HOSTS:
             guide.enter(host, f"tar xzf cluster.tgz; quarkparsec restore {place}")
