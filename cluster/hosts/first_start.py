@@ -14,6 +14,7 @@ from cluster.bus.identity import Identity
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
 from cluster.master.existing_chain import POLL_S, has_root_log, why_chain_exists
+from cluster.master.used_place import UsedPlace
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.maintenance.backups.ownership import hidden_by_new_chain
 from quarkparsec.maintenance.backups.repository import Repository
@@ -50,16 +51,22 @@ def check_begins_no_second_chain(
 
 
 def _refusal_of_new_chain(identity: Identity) -> str | None:
-    """Return why this cluster may not begin a chain, and what to do; None if it may."""
+    """Return why this cluster may not begin a chain, and what to do; None if it may.
+
+    If the operator gives up the stored blocks, this deletes the note of them, so that the master begins, too.
+    """
+    backup = identity.config.backup
     # Taking the backup over wouldn't let a cluster start that was made for a restore.
-    if not identity.config.for_restore and (hidden := _hidden_blocks(identity)):
+    if backup and not identity.config.for_restore and (hidden := _hidden_blocks(identity)):
         cause, latest = hidden
-        return (
-            f"{cause}. {_ADVICE}. To go on without the stored blocks, set backup.take_over to {latest} in each "
-            "host's cluster.json; a new host gets that file by unpacking the bundle with tar"
-        )
+        if backup.take_over != latest:
+            return (
+                f"{cause}. {_ADVICE}. To go on without the stored blocks, set backup.take_over to {latest} in each "
+                "host's cluster.json; a new host gets that file by unpacking the bundle with tar"
+            )
+        UsedPlace(identity).forget()
     if reason := why_chain_exists(identity):
-        return f"{reason}. {_ADVICE}. A new chain needs a new bundle, from quarkparsec new-cluster"
+        return f"{reason}. {_ADVICE}. To start over, run quarkparsec new-genesis and new-cluster again"
     return None
 
 
@@ -71,6 +78,6 @@ def _hidden_blocks(identity: Identity) -> tuple[str, int] | None:
     try:
         repository = Repository(open_place(config.backup.to, identity.folder))
         repository.check_chain(genesis)
-        return hidden_by_new_chain(repository, genesis.first_block, config.backup.take_over or 0)
+        return hidden_by_new_chain(repository, genesis.first_block)
     except QuarkparsecError, OSError:  # the leading master reports such a fault, and keeps trying
         return None

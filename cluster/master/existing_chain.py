@@ -22,11 +22,7 @@ def why_chain_exists(identity: Identity) -> str | None:
     if config.for_restore:
         return "this cluster was made with --for-restore, but this host has restored nothing"
     # A new follower catches up instead.
-    if (
-        config.backup
-        and not (config.follow or config.backup.take_over)
-        and UsedPlace(identity).is_noted()
-    ):
+    if config.backup and not config.follow and UsedPlace(identity).is_noted():
         return f"this cluster has stored a chain in {config.backup.to}, but this host has none"
     return None
 

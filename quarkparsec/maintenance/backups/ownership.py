@@ -325,18 +325,18 @@ class TimelineOpener:
 def check_new_chain_hides_nothing(
     repository: Repository, first_block: int, takes_over: int
 ) -> None:
-    """Raise BehindBackup if `hidden_by_new_chain` finds blocks."""
-    if hidden := hidden_by_new_chain(repository, first_block, takes_over):
-        raise _behind_error(*hidden)
+    """Raise BehindBackup if `hidden_by_new_chain` finds blocks, unless the operator `takes_over` the latest
+    timeline."""
+    if hidden := hidden_by_new_chain(repository, first_block):
+        cause, latest = hidden
+        if takes_over != latest:
+            raise _behind_error(cause, latest)
 
 
-def hidden_by_new_chain(
-    repository: Repository, first_block: int, takes_over: int
-) -> tuple[str, int] | None:
+def hidden_by_new_chain(repository: Repository, first_block: int) -> tuple[str, int] | None:
     """If a current timeline of `repository` goes beyond `first_block`, with which a new chain begins, return a text
-    that says so, and the latest timeline. Return None otherwise, or if the operator `takes_over` that timeline."""
-    ends = current_ends(repository, repository.timelines())
-    if ends and takes_over != max(ends):
+    that says so, and the latest timeline. Otherwise return None."""
+    if ends := current_ends(repository, repository.timelines()):
         timeline, end = max(ends.items(), key=lambda found: found[1].number)
         if end.number > first_block:
             reach = f"timeline {timeline} of {repository} reaches block {end.number}"

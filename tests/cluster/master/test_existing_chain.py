@@ -15,14 +15,12 @@ from tests.cluster.one_loop import make_identity
     [
         ({}, True),
         ({"backup": Backup("/mnt/other")}, False),
-        ({"backup": Backup("/mnt/used", take_over=1)}, False),
+        ({"backup": Backup("/mnt/used", take_over=1)}, True),
         ({"backup": UNSET}, False),
         ({"follow": ("http://127.0.0.1:1",)}, False),
     ],
 )
-def test_the_note_counts_for_its_own_place_unless_the_cluster_follows_or_takes_over(
-    changes, exists, tmp_path
-):
+def test_the_note_counts_for_its_own_place_unless_the_cluster_follows(changes, exists, tmp_path):
     new = make_identity(tmp_path)
     identity = new._replace(config=replace(new.config, backup=Backup("/mnt/used")))
     assert why_chain_exists(identity) is None
