@@ -1,12 +1,14 @@
 """A mixed load with reads at a fixed rate, for a long time and with a split in the middle."""
 
 import asyncio
+from collections.abc import Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
 import uvloop
 
-from benchmarks.local_cluster import LocalCluster, running_cluster
+from benchmarks.local_cluster import LocalCluster, running_cluster, scratch_folder
 from benchmarks.options import count_option, shards_option, slaves_option
 from benchmarks.ordinary.keys import addresses
 from benchmarks.ordinary.loads import LOADS, Traffic
@@ -24,9 +26,9 @@ larger blocks, and the saving would hide its rising cost."""
 
 
 @benchmark("soak")
-@count_option("--seconds", 3_600, "seconds that the load lasts", least=PARTS)
+@count_option("--seconds", 4_800, "seconds that the load lasts", least=PARTS)
 @count_option("--rate", 60, "transactions a second")
-@count_option("--users", 20_000, "users, who take turns", least=100)
+@count_option("--users", 200_000, "users, who take turns", least=100)
 @shards_option()
 @slaves_option
 def soak(results: Results, seconds: int, rate: int, users: int, shards: int, slaves: int) -> None:
@@ -45,7 +47,9 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
 
     For each quarter, the run prints the rate, and each process's memory and open files. The last quarter must be
     flat: at most 2 % above the third, plus 2 MiB or four files, and with a rate at most 2 % below the load's. Memory
-    grows until the caches are full, so the slaves get the smallest --cache.size, and much shorter runs aren't flat.
+    grows until the caches are full, so the slaves get the smallest --cache.size. After the split, the caches begin empty
+    again. With the default --users, they are full a quarter of an hour later; with far fewer, the tries are smaller
+    than the caches, so memory grows with the state. Such runs, and much shorter ones, aren't flat.
 
     For each eighth, it prints the CPU time for a transaction. The clients' work is nearly constant, so the node's
     time is judged in units of theirs, which cancels most of the machine's changing speed. The run fails if that cost
@@ -60,7 +64,7 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
     """
     traffic = Traffic(LOADS["mix"], shards, addresses(users), min_epoch_ms=MIN_EPOCH_MS)
     genesis = traffic.genesis(shards)
-    with running_cluster(None, slaves, "--cache.size", CACHE_SIZE, genesis=genesis) as local:
+    with _restarted_cluster(genesis, slaves) as local:
         visitors = Visitors(partial(send_batch, local.url), Ledger(), traffic, rate)
         started, samples = local.processes, list[Sample]()
         with visitors.ledger.recording_errors():
@@ -69,6 +73,17 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
         results.saved["soak"]["shards"] = len(local.call("qp_getCluster")["shards"])
         if local.processes != started:
             results.flaws.append("a process was restarted")
+
+
+@contextmanager
+def _restarted_cluster(genesis: bytes, slaves: int) -> Iterator[LocalCluster]:
+    """Run a cluster for the second time. The first start leaves freed memory, which a leak could fill unseen."""
+    with scratch_folder() as folder:
+        start = partial(running_cluster, None, slaves, "--cache.size", CACHE_SIZE, data_dir=folder / "data")
+        with start(genesis=genesis, wait_for_idle=False):
+            pass
+        with start() as local:
+            yield local
 
 
 async def _run(
