@@ -47,9 +47,9 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
 
     For each quarter, the run prints the rate, and each process's memory and open files. The last quarter must be
     flat: at most 2 % above the third, plus 2 MiB or four files, and with a rate at most 2 % below the load's. Memory
-    grows until the caches are full, so the slaves get the smallest --cache.size. After the split, the caches begin empty
-    again. With the default --users, they are full a quarter of an hour later; with far fewer, the tries are smaller
-    than the caches, so memory grows with the state. Such runs, and much shorter ones, aren't flat.
+    grows until the caches are full, so the slaves get the smallest --cache.size. After the split, the caches begin
+    empty again. With the default --users, they are full a quarter of an hour later; with far fewer, the tries are
+    smaller than the caches, so memory grows with the state. Such runs, and much shorter ones, aren't flat.
 
     For each eighth, it prints the CPU time for a transaction. The clients' work is nearly constant, so the node's
     time is judged in units of theirs, which cancels most of the machine's changing speed. The run fails if that cost
@@ -79,7 +79,9 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
 def _restarted_cluster(genesis: bytes, slaves: int) -> Iterator[LocalCluster]:
     """Run a cluster for the second time. The first start leaves freed memory, which a leak could fill unseen."""
     with scratch_folder() as folder:
-        start = partial(running_cluster, None, slaves, "--cache.size", CACHE_SIZE, data_dir=folder / "data")
+        start = partial(
+            running_cluster, None, slaves, "--cache.size", CACHE_SIZE, data_dir=folder / "data"
+        )
         with start(genesis=genesis, wait_for_idle=False):
             pass
         with start() as local:
