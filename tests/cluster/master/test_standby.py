@@ -154,6 +154,19 @@ def test_a_master_that_has_restored_nothing_waits_for_one_that_has_the_chain(ide
     assert len(blocks(identity, "master-1")) == 11
 
 
+def test_a_standby_forgets_a_backup_that_is_switched_off(identity):
+    place = UsedPlace(with_config(identity, backup=Backup("/mnt/former")))
+    place.note()
+    assert place.is_noted()
+    identity = with_config(identity)
+
+    async def scene() -> None:
+        async with running(identity, "master-1"):
+            await until(lambda: not place.is_noted())
+
+    run_steadily(scene())
+
+
 def test_a_single_master_without_data_refuses_once_its_backup_has_begun(tmp_path):
     identity = with_config(make_identity(tmp_path / "data"), backup=Backup("/mnt/away"))
     UsedPlace(identity).note()
