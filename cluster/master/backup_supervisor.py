@@ -102,7 +102,6 @@ class BackupSupervisor:
     async def running(self) -> AsyncIterator[None]:
         """Keep a writer running. If the task is cancelled, as by Ctrl-C, that still stores the last blocks."""
         if not self._settings:
-            self._place.forget()
             yield
             return
         supervising = asyncio.create_task(self._supervise())

@@ -29,6 +29,7 @@ from cluster.master.health import HealthMonitor
 from cluster.master.leading import Master
 from cluster.master.loss_monitor import PacketLossMonitor
 from cluster.master.standby import Standby
+from cluster.master.used_place import UsedPlace
 from cluster.metrics.master_meter import MasterMeter
 from cluster.runtime.driver import now_ms
 from cluster.runtime.tasks import until_one_ends
@@ -94,6 +95,8 @@ async def _run_masters(identity: Identity, name: str, begun: asyncio.Event) -> N
     masters, it restarts with an empty database, and copies the chain from them.
     """
     access = checked_etcd_access(identity, name)
+    if not identity.config.backup:
+        await asyncio.to_thread(UsedPlace(identity).forget)
     await until_database_may_be_made(identity, name)
     meter = MasterMeter(identity.folder / name)
     await asyncio.to_thread(delete_draft, identity.folder, name)

@@ -248,7 +248,8 @@ class StandbyLink:
         """Report to whichever master leads, until the task is cancelled."""
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(LeadingMaster(self).follow(self._masters, self._credentials))
-            tasks.create_task(self._update_used_place())
+            if self._has_backup_setting:
+                tasks.create_task(self._note_used_place())
             while True:
                 await asyncio.sleep(REPORT_MS / 1000)
                 self._report()
@@ -287,12 +288,8 @@ class StandbyLink:
 
     # --- within
 
-    async def _update_used_place(self) -> None:
-        """Note on this host, too, that the backup has begun, once the leading master says so. If the backup is
-        switched off, delete that note."""
-        if not self._has_backup_setting:
-            await asyncio.to_thread(self._place.forget)
-            return
+    async def _note_used_place(self) -> None:
+        """Note on this host, too, that the backup has begun, once the leading master says so."""
         while not self._place.is_reported_in(self.last_health):  # noqa: ASYNC110 - as often as reports come
             await asyncio.sleep(REPORT_MS / 1000)
         await asyncio.to_thread(self._place.note)
