@@ -135,12 +135,16 @@ def certify_for_operator(console: Console, members: Sequence[EtcdMember]) -> Non
             )
 
 
-async def set_password_when_ready(console: Console, members: Sequence[EtcdMember]) -> None:
+async def set_password_when_ready(
+    console: Console, config: ClusterConfig, members: Sequence[EtcdMember]
+) -> None:
     """Wait until a new etcd has a quorum, and set its password. Raises Rejected if it has another password."""
     marks = [path for member in members if (path := member.folder / NEW_MARK).exists()]
     if not marks:
         return
-    console.print("Waiting until a majority of the hosts runs…")
+    # Only the first master begins the log in a new etcd.
+    first = config.masters[0].host
+    console.print(f"Waiting until a majority of the hosts runs, among them {first}…", markup=False)
     while True:
         try:
             await asyncio.to_thread(set_password, members[0].access)

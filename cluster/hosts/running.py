@@ -128,7 +128,9 @@ async def run(console: Console, host: Host, logs: LogOptions) -> None:
     own = host.etcd_members(host.config)
     own_etcd.warn_of_taken_ports(console, own)
     async with Watchdog(console, host.directory, members, logs) as etcd_supervisor:
-        await until_one_ends([stop.wait(), own_etcd.set_password_when_ready(console, own)])
+        await until_one_ends(
+            [stop.wait(), own_etcd.set_password_when_ready(console, host.config, own)]
+        )
         if stop.is_set():
             return
         has_run = any((host.directory.path / name).exists() for name in host.names)
