@@ -39,10 +39,11 @@ from cluster.local.joining.chain import check_followable, load_existing_genesis
 from cluster.local.options.access_options import give_token_key
 from cluster.local.options.backup_options import check_recipients
 from cluster.local.options.changes import with_changes
+from cluster.local.options.checks import warn
 from cluster.local.options.flags import changes_of, flags
 from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.master.consensus.roster import Roster
-from cluster.network.keys import KEY_FILE, add_key
+from cluster.network.keys import KEY_FILE, add_key, key_beside
 from quarkparsec.errors import InvalidInput
 from quarkparsec.replication.placement.cluster_snapshot import ClusterSnapshot
 from quarkparsec.replication.placement.control_planner import order_by_zone_spread
@@ -149,16 +150,27 @@ def main(
         save_config(directory.config, config)
         if bundle is not None:
             pack(directory, bundle)
+    if chain.producer and not urls and KEY_FILE not in keys:
+        warn(
+            f"the producer's key isn't in {key_beside(genesis)}, so no host can sign blocks for followers. "
+            f"On each host, copy {KEY_FILE} into the data directory, or run quarkparsec add-key producer"
+        )
     click.echo(_survival_line(config, chain.shard_count))
+    _print_next_steps(directory, config, bundle)
+
+
+def _print_next_steps(
+    directory: DataDirectory, config: ClusterConfig, bundle: Path | None
+) -> None:
     if bundle is None:
         click.echo(f"Written to {directory.path}. Copy it to all hosts, and keep it secret.")
-    else:
-        click.echo(
-            f"Written to {directory.path} and {bundle}. Copy that file to the other hosts, and keep it secret."
-        )
-        if config.for_restore:
-            click.echo(f"On each host, run tar xzf {bundle.name}, and restore the backup.")
-        click.echo(f"Start each host with: quarkparsec run-host --bundle {bundle.name}")
+        return
+    click.echo(
+        f"Written to {directory.path} and {bundle}. Copy that file to the other hosts, and keep it secret."
+    )
+    if config.for_restore:
+        click.echo(f"On each host, run tar xzf {bundle.name}, and restore the backup.")
+    click.echo(f"Start each host with: quarkparsec run-host --bundle {bundle.name}")
 
 
 def _build_config(host_arguments: Sequence[str], options: dict[str, Any]) -> ClusterConfig:
