@@ -94,20 +94,33 @@ def overview(
         Padding(_shard_table(view, now_s), (1, 0)),
         Padding(_process_table(view, now_s), (0, 0, 1, 0)),
         *render_load(view.load),
-        *([] if problems else [_verdict(warnings)]),
+        *([] if problems else [_verdict(view, warnings)]),
         *_topic_lines(problems, Text.assemble(("! ", "bold red"))),
         *_topic_lines(warnings, Text.assemble(("Warning: ", "bold yellow"))),
     )
 
 
-def _verdict(warnings: Sequence[Topic]) -> Text:
+def _verdict(view: Findings, warnings: Sequence[Topic]) -> Text:
     """Sum up a cluster without problems. Some `warnings` are about what fails already, and not only soon."""
     entries = {topic.entry for topic in warnings}
     if RunbookEntry.PRODUCER_NOT_SIGNING in entries:
         return Text("The chain works, but nobody can follow it.", "yellow")
     if entries & {RunbookEntry.BACKUP_FAILS, RunbookEntry.BEHIND_BACKUP}:
         return Text("The chain works, but its backup needs attention.", "yellow")
+    if _survives_too_few_losses(view):
+        return Text("The chain works, but would survive fewer failures than usual.", "yellow")
     return Text("Everything works.", "green")
+
+
+def _survives_too_few_losses(view: Findings) -> bool:
+    """Return whether a cluster on several hosts may lose fewer of them than its replicas should allow."""
+    if view.survives is None or _is_on_one_host(view):
+        return False
+    return view.survives.hosts < view.replica_count // 2
+
+
+def _is_on_one_host(view: Findings) -> bool:
+    return view.host_count == 1 and len(view.hosts) == 1
 
 
 def _topic_lines(topics: Sequence[Topic], mark: Text) -> Iterator[Text]:
@@ -125,9 +138,9 @@ def _survival_lines(view: Findings) -> Iterator[Text]:
             yield Text("The chain has stopped, so the tables may be out of date.", "dim")
         return
     text = survival_text(survives.hosts, survives.zones)
-    if view.host_count == 1 and len(view.hosts) == 1:
+    if _is_on_one_host(view):
         yield Text(f"{text}: everything runs on one host.", "dim")
-    elif survives.hosts < view.replica_count // 2:
+    elif _survives_too_few_losses(view):
         yield Text(f"{text} now, because of {survives.limit}.", "yellow")
     else:
         yield Text(f"{text}.")

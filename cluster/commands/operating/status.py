@@ -99,7 +99,12 @@ def main(data_dir: Path, url: str | None, watch: bool, is_json: bool) -> None:
         with contextlib.suppress(KeyboardInterrupt):
             asyncio.run(_watch(urls, directory, is_json=is_json))
         return
-    view = asyncio.run(_read_once(urls, directory))
+    try:
+        view = asyncio.run(_read_once(urls, directory))
+    except Unavailable as error:
+        if is_json:
+            click.echo(orjson.dumps(_without_gateway(error), option=orjson.OPT_INDENT_2))
+        raise
     if is_json:
         report = _with_diagnosis(view)
         problems = report["problems"]
@@ -163,7 +168,12 @@ async def _json_report(
     try:
         return _with_diagnosis(await _read(session, urls, data_dir))
     except Unavailable as error:
-        return {"problems": [str(error)], "warnings": [], "runbook": [RunbookEntry.GATEWAY_DOWN]}
+        return _without_gateway(error)
+
+
+def _without_gateway(error: Unavailable) -> dict[str, Any]:
+    """Return the JSON for a cluster of which no gateway answers, with `error` as its only problem."""
+    return {"problems": [str(error)], "warnings": [], "runbook": [RunbookEntry.GATEWAY_DOWN]}
 
 
 async def _draw(

@@ -260,6 +260,15 @@ def on_hosts(*unreached, trouble=None):
     return cluster() | {"hostCount": "0x3", "hosts": hosts, "slaves": slaves, "trouble": trouble}
 
 
+@pytest.mark.parametrize("hosts", [0, 1])
+def test_not_everything_works_while_no_host_may_be_lost(hosts):
+    survives = {"hosts": hex(hosts), "zones": None, "limit": "the masters"}
+    shown = drawn(on_hosts() | {"survives": survives})
+    assert ("No host may be lost now" in shown) == (hosts == 0)
+    assert ("would survive fewer failures" in shown) == (hosts == 0)
+    assert ("Everything works" in shown) == (hosts == 1)
+
+
 def test_the_gateway_that_knows_most_is_believed_and_one_that_is_cut_off_is_named():
     lone, other = on_hosts("slave-0", "slave-1", trouble="no master leads"), on_hosts("slave-2")
     lose(other, "slave-2")

@@ -50,6 +50,18 @@ def test_only_a_cluster_that_is_away_should_be_started(error, advice, monkeypatc
     assert result.output.strip().endswith(advice)
 
 
+def test_a_stopped_cluster_is_a_problem_in_the_json():
+    result = CliRunner().invoke(
+        status.main, ["--json", "--url", f"http://127.0.0.1:{free_port()}"]
+    )
+    assert result.exit_code == 2
+    report = json.loads(result.stdout)
+    assert report["runbook"] == [RunbookEntry.GATEWAY_DOWN]
+    (problem,) = report["problems"]
+    assert problem.startswith("no gateway answers")
+    assert "no gateway answers" in result.stderr
+
+
 @pytest.mark.parametrize("error", [None, Rejected("no such method"), Unavailable("it is gone")])
 def test_the_load_is_shown_if_it_is_told_and_is_no_problem(error, monkeypatch):
     door = Door(StubNode())
