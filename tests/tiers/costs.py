@@ -13,8 +13,8 @@ from math import ceil
 from pathlib import Path
 from xml.etree import ElementTree
 
-from tests.tiers import ROOT, all_files
-from tests.tiers.gate import has_all_tests
+from tests.tiers import ROOT, TESTS, all_files
+from tests.tiers.markers import has_tests_with_processes
 from tests.tiers.release import PART_CPU_S, PARTS, part_of
 
 RECORD = Path(__file__).with_name("costs.txt")
@@ -62,9 +62,8 @@ def record(seconds):
 
 
 def _usual(name):
-    return (
-        USUAL_S if part_of(name) == "modules" and has_all_tests(name) else USUAL_WITH_PROCESSES_S
-    )
+    is_plain = part_of(name) == "modules" and not has_tests_with_processes(TESTS / name)
+    return USUAL_S if is_plain else USUAL_WITH_PROCESSES_S
 
 
 if __name__ == "__main__":

@@ -46,6 +46,11 @@ def has_quick_tests(path):
     return is_quick(markers_of_file(path)) or "mark.quick" in path.read_text()
 
 
+def has_tests_with_processes(path):
+    """Whether a file marks itself, or one of its tests, with `processes`."""
+    return "mark.processes" in path.read_text()
+
+
 def kind_of(path):
     """Whether a file's tests only compute, or may wait for a real clock."""
     return "computing" if "computing" in markers_of_file(path) else "waiting"

@@ -30,7 +30,7 @@ def test_a_change_finds_its_tests(changed, expected):
 
 
 def test_what_the_gate_has_anyway_and_what_was_deleted_adds_nothing():
-    assert nearest_tests([["tests/trie/test_update.py", "tests/system/test_gone.py"]]) == []
+    assert nearest_tests([["tests/trie/test_nodes.py", "tests/system/test_gone.py"]]) == []
 
 
 def test_a_script_is_not_found_by_the_word_that_is_its_name():

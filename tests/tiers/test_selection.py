@@ -85,7 +85,15 @@ def test_the_gate_runs_a_file_with_processes_only_if_it_is_listed_or_added():
     test = TESTS / name, "test_it", {"slow", "processes"}
     assert not Selection("gate").has_test(*test)
     assert Selection("gate", added=(name,)).has_test(*test)
-    assert Selection("gate").has_test(TESTS / name, "test_it", {"slow"})
+
+
+@pytest.mark.parametrize("excess_s", [0, 1])
+def test_the_gate_runs_the_slow_tests_of_a_costly_file_only_if_it_is_added(excess_s, monkeypatch):
+    monkeypatch.setattr(gate, "cost_of", lambda _: gate.MODULE_CPU_S_MAX + excess_s)
+    name = "runners/test_batch.py"
+    test = TESTS / name, "test_it", {"slow"}
+    assert Selection("gate").has_test(*test) == gate.has_all_tests(name) == (not excess_s)
+    assert Selection("gate", added=(name,)).has_test(*test)
 
 
 def test_the_cost_of_a_file_is_the_sum_of_its_tests(tmp_path):
