@@ -11,7 +11,7 @@ _LINES = Path(__file__).with_name("gate.txt").read_text().splitlines()
 LISTED = [line.partition(" ")[::2] for line in _LINES if line and not line.startswith("#")]
 """Pairs of a file and a piece of its tests' names, which is empty for the whole file."""
 MODULE_CPU_S_MAX = 6
-"""The slow tests of a costlier file only run at night, and after a change. Such files would add a quarter to the gate."""
+"""The slow tests of a costlier file run only at night and after a change: they would add a quarter to the gate."""
 
 
 def pieces_of(name):
