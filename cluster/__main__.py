@@ -34,7 +34,7 @@ from cluster.local.sizing.huge_pages import use_huge_pages
 from cluster.migration.directory import migrate
 from cluster.runtime import exit_status
 from cluster.runtime.exit_status import Removed, explain
-from cluster.runtime.freed_memory import collect_regularly, trim_regularly
+from cluster.runtime.freed_memory import collect_regularly
 from cluster.runtime.logs import LogOptions, start_logging
 from cluster.runtime.signals import end_with_parent, stop_signal
 from quarkparsec.errors import Incompatible, InvalidInput, QuarkparsecError
@@ -297,8 +297,7 @@ def _exit(reason: str, status: int = exit_status.FAILED) -> NoReturn:
 
 async def _until_signal(identity: Identity, name: str, work: Work) -> None:
     """Run `work` until SIGINT or SIGTERM, with the memory maintenance tasks beside it."""
-    jobs = use_huge_pages(), collect_regularly(), trim_regularly()
-    maintenance = [asyncio.create_task(job) for job in jobs]
+    maintenance = [asyncio.create_task(job) for job in (use_huge_pages(), collect_regularly())]
     try:
         await work(identity, name, stop_signal())
     finally:

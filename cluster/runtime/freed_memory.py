@@ -4,13 +4,11 @@ import asyncio
 import ctypes
 import gc
 import time
-from collections.abc import Callable
 from typing import Final
 
-TRIM_PAUSE_S: Final = 5
 COLLECTION_PAUSE_S: Final = 30
-TIME_SHARE_MAX: Final = 1 / 500
-"""The share of its time that a process spends on each of the two regular jobs. A larger process pauses for longer."""
+COLLECTION_SHARE_MAX: Final = 1 / 500
+"""The share of its time that a process spends on regular collections. A larger one pauses for longer between them."""
 
 _malloc_trim: Final = getattr(ctypes.CDLL(None), "malloc_trim", None)
 """Other C libraries don't have this function, and keep less."""
@@ -28,28 +26,15 @@ def return_small_objects() -> None:
     return_freed_memory()
 
 
-async def trim_regularly() -> None:
-    """Return freed memory regularly, until the task is cancelled.
-
-    Write buffers and batches come and go within seconds, and each may take another gap in the heap. Gaps that have
-    been used stay resident, so a process would grow for hours, although it holds no more.
-    """
-    await _repeat(return_freed_memory, TRIM_PAUSE_S)
-
-
 async def collect_regularly() -> None:
     """Run full garbage collections regularly, until the task is cancelled.
 
     Python starts one only after the number of objects has grown a lot. But a shard that changes its leader, or a
     master whose term ends, leaves a cycle of a few objects that holds all its caches.
     """
-    await _repeat(gc.collect, COLLECTION_PAUSE_S)
-
-
-async def _repeat(job: Callable[[], object], pause_s: float) -> None:
     took_s = 0.0
     while True:
-        await asyncio.sleep(max(pause_s, took_s / TIME_SHARE_MAX))
+        await asyncio.sleep(max(COLLECTION_PAUSE_S, took_s / COLLECTION_SHARE_MAX))
         began_s = time.thread_time()
-        job()
+        return_small_objects()
         took_s = time.thread_time() - began_s
