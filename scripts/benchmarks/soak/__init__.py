@@ -5,7 +5,7 @@ connections    how they reach a gateway
 ledger         records the answers that the clients got, and checks that they stay true
 samples        the processes' memory and open files, and whether those are flat
 cost           the node's CPU time, and whether that of a transaction keeps rising
-command        the run on one machine, with a split in its middle
+command        the run on one machine, with a split
 consortium     a producer on three hosts, three members, and a host for the restored backup
 disks          disk images that fill up, turn read-only or hang
 faults         the seeded plan of the faults of hosts and disks

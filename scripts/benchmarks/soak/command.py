@@ -1,4 +1,4 @@
-"""A mixed load with reads at a fixed rate, for a long time and with a split in the middle."""
+"""A mixed load with reads at a fixed rate, for a long time and with a split after its first quarter."""
 
 import asyncio
 from collections.abc import Iterator
@@ -32,7 +32,7 @@ larger blocks, and the saving would hide its rising cost."""
 @shards_option()
 @slaves_option
 def soak(results: Results, seconds: int, rate: int, users: int, shards: int, slaves: int) -> None:
-    """Send a mixed load from wallets for a long time, and double the shards in the middle. It needs npm.
+    """Send a mixed load from wallets for a long time, and double the shards after a quarter of it. It needs npm.
 
     Wallets arrive at a fixed rate, whatever the node answers, and each makes one transaction of the load `mix` as
     viem and ethers do. It reads its balance, its pending nonce and the fees, has the gas estimated, signs with those
@@ -48,12 +48,13 @@ def soak(results: Results, seconds: int, rate: int, users: int, shards: int, sla
     For each quarter, the run prints the rate, and each process's memory and open files. The last quarter must be
     flat: at most 2 % above the third, plus 2 MiB or four files, and with a rate at most 2 % below the load's. Memory
     grows until the caches are full, so the slaves get the smallest --cache.size. After the split, the caches begin
-    empty again. With the default --users, they are full a quarter of an hour later; with far fewer, the tries are
-    smaller than the caches, so memory grows with the state. Such runs, and much shorter ones, aren't flat.
+    empty again. With the default --users, they are full a quarter of an hour later, and the heap takes as long again
+    to settle. So the split comes half an hour before the first level that is compared. With far fewer users, the
+    tries are smaller than the caches, so memory grows with the state. Such runs, and much shorter ones, aren't flat.
 
     For each eighth, it prints the CPU time for a transaction. The clients' work is nearly constant, so the node's
     time is judged in units of theirs, which cancels most of the machine's changing speed. The run fails if that cost
-    keeps rising by over 12 % a quarter, both in the last three quarters and in the second half. A step in the middle,
+    keeps rising by over 12 % a quarter, both in the last three quarters and in the second half. The split,
     one further step, bursts and a logarithm don't count. Without noise, this finds a linear growth of 75 % over the
     run; in generated runs with much noise, it finds a third of the doublings, and nine of ten triplings. Work that
     comes less often than once a sample, of which there are 120, counts as a burst: it is printed, but not judged.
@@ -95,7 +96,7 @@ async def _run(
     meter.watch(local.pid)
     async with pool(local.url, visitors.per_s) as send, asyncio.TaskGroup() as tasks:
         tasks.create_task(visitors.run(seconds, send))
-        tasks.create_task(_split(local, seconds / 2, 2 * shards))
+        tasks.create_task(_split(local, seconds / 4, 2 * shards))
         await sample_for(seconds, local.processes.copy, meter, visitors.ledger, samples)
 
 

@@ -49,8 +49,8 @@ class CpuMeter:
 def lasting_rise(costs: Sequence[float]) -> float:
     """Return the share by which `costs`, those of at least eight equal intervals, keep rising in a quarter of a run.
 
-    It is the smaller of two slopes. That of the last three quarters leaves out the warm-up, and is the less noisy.
-    That of the second half is small if the curve flattens.
+    It is the smaller of two slopes. That of the last three quarters leaves out the warm-up and the step at which the
+    shards double, and is the less noisy. That of the second half is small if the curve flattens.
     """
     groups = batched(costs, max(1, len(costs) // POINTS), strict=False)
     points = [math.log(min(group)) for group in groups]
@@ -61,14 +61,12 @@ def lasting_rise(costs: Sequence[float]) -> float:
 def _least_slope(points: Sequence[float], first: int) -> float:
     """Return the slope of `points` from the index `first` on, as far as no step explains it.
 
-    A slope is the median of those between two points. Pairs across the middle, where the shards double, don't count.
-    Nor do those across one further step, which is assumed wherever it explains the most.
+    A slope is the median of those between two points. Pairs across one step don't count, which is assumed wherever
+    it explains the most.
     """
-    middle = len(points) // 2
     pairs = [
         (a, b, (points[b] - points[a]) / (b - a))
         for a, b in combinations(range(first, len(points)), 2)
-        if not a < middle <= b
     ]
     return min(
         median(slope for a, b, slope in pairs if not a < step <= b)

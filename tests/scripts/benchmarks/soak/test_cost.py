@@ -42,7 +42,7 @@ def failures(shape, has_faults, seeds=SEEDS):
 
 
 def with_split(shape):
-    return lambda at: shape(at) * (1.25 if at > 0.5 else 1)
+    return lambda at: shape(at) * (1.25 if at >= 0.25 else 1)
 
 
 def linear(growth):
