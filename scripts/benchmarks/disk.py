@@ -5,6 +5,7 @@ from pathlib import Path
 
 import click
 
+from benchmarks.aging.disk import PROOF_NODES, bytes_by_kind
 from benchmarks.local_cluster import LocalCluster, running_cluster, scratch_folder
 from benchmarks.options import count_option
 from benchmarks.results import Results, benchmark
@@ -24,7 +25,10 @@ from cluster.disk.binding import plyvel
 @count_option("--blocks", 20_000, "empty blocks", 10)
 @count_option("--transactions", 20_000, "payments", 10)
 def disk(results: Results, counts: tuple[int, ...], blocks: int, transactions: int) -> None:
-    """Measure by how much empty blocks and payments make the compacted databases grow."""
+    """Measure by how much empty blocks and payments make the compacted databases grow.
+
+    The old trie nodes for proofs don't count. They expire, but a run is too short to see that.
+    """
     rows = [
         (
             shards,
@@ -50,13 +54,15 @@ def _growth(
                 shards, None, "-q", *flags, data_dir=folder / "data", wait_for_idle=False
             ) as local:
                 add(local, amount)
-            sizes.append(_compacted_bytes(folder / "data"))
+            sizes.append(lasting_bytes(folder / "data"))
     return (sizes[1] - sizes[0]) / count
 
 
-def _compacted_bytes(data_dir: Path) -> int:
+def lasting_bytes(data_dir: Path) -> int:
+    """Compact a stopped cluster's databases, and return their size without the old trie nodes for proofs."""
     for current in data_dir.rglob("CURRENT"):
         database = plyvel.DB(str(current.parent), compression=None, bloom_filter_bits=10)
         database.compact_range(start=b"\0", stop=b"\xff")
         database.close()
-    return sum(table.stat().st_size for table in data_dir.rglob("*.ldb"))
+    expiring = sum(bytes_by_kind(shard)[PROOF_NODES] for shard in data_dir.glob("*/shard-????"))
+    return sum(table.stat().st_size for table in data_dir.rglob("*.ldb")) - expiring
