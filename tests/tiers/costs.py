@@ -13,9 +13,8 @@ from math import ceil
 from pathlib import Path
 from xml.etree import ElementTree
 
-from tests.tiers import ROOT, TESTS, all_files
-from tests.tiers.markers import has_tests_with_processes
-from tests.tiers.release import PART_CPU_S, PARTS, part_of
+from tests.tiers import ROOT, all_files
+from tests.tiers.release import PART_CPU_S, PARTS, is_module_without_processes
 
 RECORD = Path(__file__).with_name("costs.txt")
 REPORTS = ROOT / "build" / "test-reports"
@@ -62,8 +61,7 @@ def record(seconds):
 
 
 def _usual(name):
-    is_plain = part_of(name) == "modules" and not has_tests_with_processes(TESTS / name)
-    return USUAL_S if is_plain else USUAL_WITH_PROCESSES_S
+    return USUAL_S if is_module_without_processes(name) else USUAL_WITH_PROCESSES_S
 
 
 if __name__ == "__main__":

@@ -4,8 +4,8 @@ from pathlib import Path
 
 from tests.tiers import TESTS
 from tests.tiers.costs import cost_of
-from tests.tiers.markers import has_tests_with_processes, markers_of_file
-from tests.tiers.release import part_of
+from tests.tiers.markers import markers_of_file
+from tests.tiers.release import is_module_without_processes, part_of
 
 _LINES = Path(__file__).with_name("gate.txt").read_text().splitlines()
 LISTED = [line.partition(" ")[::2] for line in _LINES if line and not line.startswith("#")]
@@ -35,7 +35,7 @@ def has_all_tests(name):
     """Whether the quick tier and the gate together leave out no test of a file."""
     if "" in pieces_of(name):
         return True
-    if part_of(name) != "modules" or has_tests_with_processes(TESTS / name):
+    if not is_module_without_processes(name):
         return False
     return _is_cheap_module(name) or not _has_slow_tests(name)
 

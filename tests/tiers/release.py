@@ -1,5 +1,8 @@
 """The release tier has every test, with all its seeds. Its parts run alone, each within half an hour."""
 
+from tests.tiers import TESTS
+from tests.tiers.markers import has_tests_with_processes
+
 PARTS = {
     "simulation": ("simulation/",),
     "processes": ("system/processes/",),
@@ -20,3 +23,8 @@ PART_CPU_S = 2_400
 def part_of(name):
     """The part that has a file."""
     return next(part for part, folders in PARTS.items() if name.startswith(folders))
+
+
+def is_module_without_processes(name):
+    """Whether a file is in the part "modules", and none of its tests starts processes."""
+    return part_of(name) == "modules" and not has_tests_with_processes(TESTS / name)
