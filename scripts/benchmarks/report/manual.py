@@ -23,6 +23,7 @@ BREAK_EVEN: Final = Path("cluster/local/sizing/break_even.py")
 
 PART: Final = re.compile(r"(<!-- figures(?:: ([\w-]+))? -->\n)(.*?)(<!-- /figures -->)", re.DOTALL)
 _TABLE: Final = re.compile(r"^\*(.+)\*\n\n((?:\|.*\n)+)", re.MULTILINE)
+_CELL_BORDER: Final = re.compile(r"(?<!\\)\|")
 
 
 def parts_of(page: str) -> dict[str, str]:
@@ -46,7 +47,7 @@ def markdown(table: Figures, without: Collection[str] = ()) -> str:
     """Return `table` as Markdown, leaving out the rows and columns that `without` names."""
     kept = [index for index, name in enumerate(table.headings) if name not in without]
     rows = [table.headings, *(row for row in table.rows if row[0] not in without)]
-    head, *lines = (f"| {' | '.join(row[index] for index in kept)} |\n" for row in rows)
+    head, *lines = (f"| {' | '.join(_escaped(row[index]) for index in kept)} |\n" for row in rows)
     title = f"*{table.title}*\n\n" if table.title else ""
     return f"{title}{head}|---|{'--:|' * (len(kept) - 1)}\n{''.join(lines)}"
 
@@ -55,9 +56,7 @@ def tables_of(text: str) -> dict[str, list[dict[str, str]]]:
     """Return the titled tables in `text`, by title. Each row maps the headings to its cells."""
     tables = {}
     for title, lines in _TABLE.findall(text):
-        headings, _, *rows = (
-            [cell.strip() for cell in line.split("|")[1:-1]] for line in lines.splitlines()
-        )
+        headings, _, *rows = map(_cells, lines.splitlines())
         tables[title] = [dict(zip(headings, row, strict=True)) for row in rows]
     return tables
 
@@ -65,3 +64,12 @@ def tables_of(text: str) -> dict[str, list[dict[str, str]]]:
 def rows_of(page: str, part: str) -> list[dict[str, str]]:
     """Return the rows of all tables in a generated part."""
     return [row for rows in tables_of(parts_of(page)[part]).values() for row in rows]
+
+
+def _escaped(cell: str) -> str:
+    """Return `cell` with a backslash before each bar, which would otherwise end the cell."""
+    return cell.replace("|", r"\|")
+
+
+def _cells(line: str) -> list[str]:
+    return [cell.strip().replace(r"\|", "|") for cell in _CELL_BORDER.split(line)[1:-1]]

@@ -377,3 +377,9 @@ def test_rates_stand_only_in_generated_parts() -> None:
     pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]
     found = {page: RATE.findall(PART.sub("", page.read_text())) for page in pages}
     assert {name: rates for name, rates in found.items() if rates} == {}
+
+
+def test_a_bar_in_a_cell_makes_no_further_column() -> None:
+    text = markdown(Figures("t", ("loop", "s"), [("Lua: big |", "1.87")]))
+    assert text.endswith("| Lua: big \\| | 1.87 |\n")
+    assert tables_of(text) == {"t": [{"loop": "Lua: big |", "s": "1.87"}]}
