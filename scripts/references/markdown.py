@@ -23,11 +23,12 @@ def with_parts(page: str, writers: Mapping[str, Callable[[], str]]) -> str:
 
 def table(headings: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """Return a Markdown table. Cells may contain line breaks and vertical bars."""
-    head, *lines = (
-        "| " + " | ".join(one_line(cell).replace("|", r"\|") for cell in row) + " |\n"
-        for row in (headings, *rows)
-    )
-    return f"{head}{'|---' * len(headings)}|\n{''.join(lines)}"
+    return f"{table_row(headings)}{'|---' * len(headings)}|\n{''.join(map(table_row, rows))}"
+
+
+def table_row(cells: Iterable[str]) -> str:
+    """Return one line of a Markdown table. A line break or a vertical bar in a cell doesn't end that cell."""
+    return "| " + " | ".join(one_line(cell).replace("|", r"\|") for cell in cells) + " |\n"
 
 
 def unwrapped(text: str) -> str:

@@ -143,12 +143,8 @@ def _show_reads(results: Results, reads_us: Mapping[int, Mapping[str, float]]) -
 
 
 def _show_proofs(results: Results, proofs: Sequence[Proof]) -> None:
-    # An error's text must stay within one cell of the manual's table.
     rows = [
-        (
-            *(f"{own.blocks_back:,}", own.age_s, f"{own.ms:,.1f}"),
-            " ".join((own.error or "a proof").replace("|", " ").split()),
-        )
+        (f"{own.blocks_back:,}", own.age_s, f"{own.ms:,.1f}", own.error or "a proof")
         for own in proofs
     ]
     headings = "blocks before the last", "age, s", "ms", "answer"

@@ -9,6 +9,8 @@ from collections.abc import Collection, Mapping, Set
 from pathlib import Path
 from typing import Final
 
+from references.markdown import table_row
+
 from benchmarks.results import Figures
 from quarkparsec.errors import InvalidInput
 
@@ -47,7 +49,7 @@ def markdown(table: Figures, without: Collection[str] = ()) -> str:
     """Return `table` as Markdown, leaving out the rows and columns that `without` names."""
     kept = [index for index, name in enumerate(table.headings) if name not in without]
     rows = [table.headings, *(row for row in table.rows if row[0] not in without)]
-    head, *lines = (f"| {' | '.join(_escaped(row[index]) for index in kept)} |\n" for row in rows)
+    head, *lines = (table_row(row[index] for index in kept) for row in rows)
     title = f"*{table.title}*\n\n" if table.title else ""
     return f"{title}{head}|---|{'--:|' * (len(kept) - 1)}\n{''.join(lines)}"
 
@@ -64,11 +66,6 @@ def tables_of(text: str) -> dict[str, list[dict[str, str]]]:
 def rows_of(page: str, part: str) -> list[dict[str, str]]:
     """Return the rows of all tables in a generated part."""
     return [row for rows in tables_of(parts_of(page)[part]).values() for row in rows]
-
-
-def _escaped(cell: str) -> str:
-    """Return `cell` with a backslash before each bar, which would otherwise end the cell."""
-    return cell.replace("|", r"\|")
 
 
 def _cells(line: str) -> list[str]:
