@@ -54,7 +54,7 @@ def headlines(page: str) -> str:
     part = parts_of(page)[MAIN_PART]
     machine = re.sub(r"(?<= cores).*", "", machine_of(part) or "")
     return (
-        f"{code_of(part)}, on {machine}. On an idle devnet, a receipt takes {_idle_latency_ms(page)} ms. "
+        f"{code_of(part)}, on {machine}. On an idle devnet, a receipt takes {_idle_latency(page)}. "
         f"{_anvil_sentence(page)}\n"
         f"{_aged_table(page)}\n{_growth_table(page, has_rates=False)}"
     )
@@ -77,12 +77,7 @@ def disk_table(page: str) -> str:
 
 def summary_part(page: str) -> str:
     """Return the first screen of SUMMARY: how fast the node is, and on which machine."""
-    parts = parts_of(page)
-    machine = machine_of(parts[MAIN_PART])
-
-    def elsewhere(name: str) -> str:
-        return "" if machine_of(parts[name]) == machine else " (on another machine)"
-
+    machine = machine_of(parts_of(page)[MAIN_PART])
     (error,) = (row["error"] for row in rows_of(page, "check") if row["error"])
     aged = _stretches(page)[-1]
     small, large = (_number(row["committed/s"]) for row in rows_of(page, "large-state"))
@@ -91,19 +86,26 @@ def summary_part(page: str) -> str:
     ]
     return (
         f"**The machine:** {machine}. A table from another machine says so.\n\n"
-        f"{_aged_table(page, elsewhere('aging'))}\n{_anvil_table(page)}\n"
+        f"{_aged_table(page)}\n{_anvil_table(page)}\n"
         f"{_growth_table(page, has_rates=True)}\n"
         f"- **[The check of slowed time]({_PAGE}#the-check-of-slowed-time):** "
         f"one shard's rate differs by {error} from the true one.\n"
         f"- **Age costs speed.** After {_end_of(aged)} transfers at full speed, one shard "
-        f"[has {aged['of the first rate']} of its first rate]({_PAGE}#age-and-a-large-state){elsewhere('aging')}. "
-        f"Among a million holders, it has {large / small:.2f} of its usual one{elsewhere('large-state')}.\n"
-        f"- **[Latency]({_PAGE}#latency):** on an idle devnet, a receipt takes {_idle_latency_ms(page)} ms"
-        f"{elsewhere('latency')}.\n"
+        f"[has {aged['of the first rate']} of its first rate]({_PAGE}#age-and-a-large-state)"
+        f"{_machine_note(page, 'aging')}. "
+        f"Among a million holders, it has {large / small:.2f} of its usual one{_machine_note(page, 'large-state')}.\n"
+        f"- **[Latency]({_PAGE}#latency):** on an idle devnet, a receipt takes {_idle_latency(page)}.\n"
         f"- **[Failover]({_PAGE}#replicas-and-failover):** with three replicas, receipts resume "
         f"{min(failovers_ms) / 1_000:.1f} to {max(failovers_ms) / 1_000:.1f} s after a process or a host is lost"
-        f"{elsewhere('replication')}.\n\n"
+        f"{_machine_note(page, 'replication')}.\n\n"
     )
+
+
+def _machine_note(page: str, name: str) -> str:
+    """Return the words that follow a figure of the part `name` if that isn't from the main machine."""
+    parts = parts_of(page)
+    is_main = machine_of(parts[name]) == machine_of(parts[MAIN_PART])
+    return "" if is_main else " (on another machine)"
 
 
 def _anvil_table(page: str) -> str:
@@ -119,7 +121,7 @@ def _anvil_sentence(page: str) -> str:
     return f"On a new chain, one shard commits {' and '.join(shares)} as anvil, Foundry's node in Rust.\n"
 
 
-def _aged_table(page: str, note: str = "") -> str:
+def _aged_table(page: str) -> str:
     ages = [("batches", _end_of(row), row) for row in (_at_a_million(page), _stretches(page)[-1])]
     ages += [
         ("wallets", row["earlier transfers"], row)
@@ -132,7 +134,7 @@ def _aged_table(page: str, note: str = "") -> str:
     ]
     headings = (
         "committed per second, in true time, with the client on the same cores",
-        f"one shard{note}",
+        f"one shard{_machine_note(page, 'aging')}",
     )
     return markdown(Figures("", headings, rows))
 
@@ -182,7 +184,7 @@ def _by_load(page: str) -> dict[str, dict[int, _Row]]:
     loads = defaultdict[str, dict[int, _Row]](dict)
     for part in GROWTH_PARTS:
         for row in rows_of(page, part):
-            loads[_label(row)][int(row["slaves"])] = row
+            loads[_label(row) + _machine_note(page, part)][int(row["slaves"])] = row
     return loads
 
 
@@ -194,9 +196,10 @@ def multiples(page: str) -> dict[str, dict[int, float]]:
     }
 
 
-def _idle_latency_ms(page: str) -> str:
+def _idle_latency(page: str) -> str:
     (idle,) = (row for row in rows_of(page, "latency") if row["load"] == "none")
-    return idle["receipt after p50 / p99, ms"].partition(" /")[0]
+    median_ms = idle["receipt after p50 / p99, ms"].partition(" /")[0]
+    return f"{median_ms} ms{_machine_note(page, 'latency')}"
 
 
 def _number(cell: str) -> int:

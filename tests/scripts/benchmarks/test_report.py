@@ -155,18 +155,25 @@ def test_the_page_names_its_machine_once_and_a_part_from_another_one_says_so(
 ) -> None:
     def measure(name: str) -> dict[str, str]:
         write_manual(root, name, SOURCES[name], RUNS[name])
-        return parts_of((root / PAGE).read_text() + (root / SUMMARY).read_text())
+        return parts_of("".join((root / path).read_text() for path in (PAGE, SUMMARY, README)))
 
     assert re.sub("<!--.*-->", "", TEXT + SUMMARY_TEXT).count(machine["cpu"]) == 1
-    old, machine["cpu"] = machine["cpu"], "Z80, 8 cores"
+    old, machine["cpu"] = machine_of(parts_of(TEXT)["dapps"]), "Z80, 8 cores"
     parts = measure("cluster")
     assert parts["latency"].endswith("**Measured on another machine:** Z80, 8 cores.\n\n")
-    assert "44 ms (on another machine)." in parts["summary"]
+    summary_and_readme = "summary", ""
+    for name in summary_and_readme:
+        assert "44 ms (on another machine)." in parts[name]
     assert find_stamp_error(parts["latency"], "cluster", RELEASE) is None
     parts = measure("growth")
     assert "**The machine:** Z80, 8 cores." in parts["summary"]
     assert "another machine" not in parts["latency"] + parts["growth"]
     assert parts["dapps"].endswith(f"|\n\n**Measured on another machine:** {old}.\n\n")
+    for name in summary_and_readme:
+        assert "44 ms." in parts[name]
+        assert "| one shard (on another machine) |" in parts[name]
+        assert "| transfers of a stablecoin, from wallets | " in parts[name]
+        assert "on one pair, from batches (on another machine) |" in parts[name]
 
 
 @pytest.mark.parametrize(
