@@ -33,12 +33,21 @@ FORGIVEN_FACTOR: Final = 8
 """A debt that is forgiven is divided by this."""
 
 
-def cost_ms(spent_ms: float, last_run_ms: float | None) -> float:
+def cost_ms(spent_ms: float, paid_ms: float | None) -> float:
     """Return the unpaid part of `spent_ms`, the time of all runs of a transaction; negative if its fee covers more.
 
-    `last_run_ms`: the time of the run that is in the block, or None if there is none.
+    `paid_ms`: the time that the run in the block counts for, or None if there is no such run.
     """
-    return spent_ms - PAID_RUNS * (last_run_ms or 0)
+    return spent_ms - PAID_RUNS * (paid_ms or 0)
+
+
+def paid_run_ms(last_ms: float, last_gas: int, all_ms: float, all_gas: int) -> float:
+    """Return the time that a transaction's last run counts for, from the time and the gas of that run and of all.
+
+    A rerun finds the caches warm, and may take a third of the first run's time. By its own time, an honest call that
+    runs twice would be in debt. So the last run's gas counts at the speed of all runs, if that gives more.
+    """
+    return max(last_ms, all_ms * last_gas / max(1, all_gas))
 
 
 class Costs:

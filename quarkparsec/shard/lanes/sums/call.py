@@ -9,7 +9,7 @@ from quarkparsec.chain.transaction import Transaction
 from quarkparsec.runners.patterns.pattern import Pattern
 from quarkparsec.runners.patterns.word_runner import WordRun
 from quarkparsec.shard.candidate import HEAVY_GAS_MIN, Kind, kind_of
-from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, cost_ms
+from quarkparsec.shard.txpool.debts import DEBT_MS_MIN, PAID_RUNS, cost_ms, paid_run_ms
 from quarkparsec.state.word_table import MASKS
 from quarkparsec.wire.load import UNKNOWN_GROUP
 from quarkparsec.wire.sums import Fate
@@ -76,6 +76,9 @@ class Call(Struct, gc=False):
     """The runs that have added other amounts than the one before, apart from those that `Leg._run` expects to."""
     spent_ms: float = 0
     """The time of all runs, and of the unpaid exchanges that the call has caused."""
+    runs_ms: float = 0
+    """The time of all runs alone."""
+    runs_gas: int = 0
 
     # --- about the last run, even if `run` has been dropped
     has_guessed: bool = False
@@ -117,9 +120,10 @@ class Call(Struct, gc=False):
         guesses does: a crowd of those uses up the leg's time before any counts as unsettled.
         """
         if self.state is State.EXECUTED:
+            paid_ms = paid_run_ms(self.took_ms, self.last_gas, self.runs_ms, self.runs_gas)
             # Earlier calls have caused the further runs on true words, so those count only if they took longer.
-            excused_ms = max(0, self.sure_runs - 1) * self.took_ms
-            return int(1_000 * cost_ms(self.spent_ms - excused_ms, self.took_ms))
+            excused_ms = max(0, self.sure_runs - 1) * paid_ms
+            return int(1_000 * cost_ms(self.spent_ms - excused_ms, paid_ms))
         is_to_blame = self.state in (State.UNSETTLED, State.BARRED)
         is_charged = is_to_blame or (self.is_slow and self.has_guessed)
         return int(1_000 * self.spent_ms) if is_charged else 0
@@ -174,4 +178,5 @@ class Call(Struct, gc=False):
         self.run, self.runs, self.sure_runs = run, self.runs + 1, self.sure_runs + is_sure
         self.last_gas = run.done.gas_used if run.done else self.transaction.gas_limit
         self.took_ms, self.spent_ms = took_ms, self.spent_ms + took_ms
+        self.runs_ms, self.runs_gas = self.runs_ms + took_ms, self.runs_gas + self.last_gas
         self.has_guessed, self.is_mispredicted = not is_sure, self.is_mispredicted or not is_sure

@@ -282,7 +282,7 @@ class Batcher:
             time.switch_to(task.kind)
             if (needs := scout.needs(task, factory)) is not None:
                 batch.scouted[task] = needs
-            task.spent_ms += time.run_ms
+            task.scouted_ms += time.run_ms
             batch.unscouted.popleft()
         batch.unscouted.clear()
         self._work.tickets.reruns[Rerun.SCOUT] += scout.runs

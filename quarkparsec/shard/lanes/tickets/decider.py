@@ -142,7 +142,7 @@ class Decider:
             self.end_leg(loan)
         decision = self._try(task, ticket, loan, wounds, is_first=is_first)
         task.took_ms = self._time.run_ms
-        task.spent_ms += task.took_ms
+        task.runs_ms += task.took_ms
         # The home of a new or deleted account must learn of that before any other transaction runs.
         is_last = not can_share or self._draft.journal.has_created_or_deleted
         if decision is not Decision.EXECUTED or is_last:
@@ -213,6 +213,8 @@ class Decider:
                 Obstacle.INVALID if outcome.is_final else Obstacle.OUT_OF_TIME, outcome.reason
             )
             return Decision.REFUSED
+        task.last_gas = outcome.gas_used
+        task.runs_gas += outcome.gas_used
         if isinstance(outcome, Done):
             required_key, lacking = self._check_run(task, outcome, loan)
             if required_key is None and not lacking:

@@ -5,7 +5,7 @@ from typing import Final
 
 from quarkparsec.chain.decoded_fields import transaction_of
 from quarkparsec.shard.candidate import REPEATED_MISSES, Kind, kind_by_gas
-from quarkparsec.shard.txpool.debts import cost_ms
+from quarkparsec.shard.txpool.debts import cost_ms, paid_run_ms
 from quarkparsec.types import RECIPIENT_BYTES, LockType, Recipient, ShardKey
 from quarkparsec.wire.borrowing import WHOLE_SHARD_KEY, Need, is_slot
 from quarkparsec.wire.lanes import Needs, NotExecuted, Obstacle, Submitted
@@ -47,8 +47,12 @@ class Task:
         self.child: Recipient | None = None
         """The address of the first contract that the last abandoned run has created."""
         self.is_executed = False
-        self.spent_ms = self.took_ms = 0.0
+        self.runs_ms = self.took_ms = 0.0
         """The time of all runs in this epoch, and that of the last one."""
+        self.runs_gas = self.last_gas = 0
+        """The gas that all runs in this epoch have used, and that of the last one."""
+        self.scouted_ms = 0.0
+        """The time that a scout has spent on the transaction."""
         self.predicted: list[Need] = []
         """The keys that the predictor has named for the transaction's last batch."""
         self.was_postponed = False
@@ -59,7 +63,9 @@ class Task:
     @property
     def cost_us(self) -> int:
         """The time that the transaction has cost without paying; negative if its fee covers more."""
-        return int(1_000 * cost_ms(self.spent_ms, self.took_ms if self.is_executed else None))
+        paid_ms = paid_run_ms(self.took_ms, self.last_gas, self.runs_ms, self.runs_gas)
+        spent_ms = self.runs_ms + self.scouted_ms
+        return int(1_000 * cost_ms(spent_ms, paid_ms if self.is_executed else None))
 
     def count_misses(self, count: int) -> None:
         """Add `count` to the transaction's misses, for one abandoned run."""

@@ -232,6 +232,23 @@ def test_transactions_that_keep_missing_have_only_a_share_of_the_time() -> None:
     assert now_ms == [2 * UNPAID_TIME_MS]
 
 
+def test_a_call_that_misses_once_costs_nothing_even_if_its_rerun_is_much_faster() -> None:
+    shard, now_ms, runs_ms = Shard(), [0.0], [4, 1]
+
+    def slowly(*arguments: Any, **options: Any) -> Outcome:
+        now_ms[0] += runs_ms.pop(0)
+        return run_in_leg(*arguments, **options)
+
+    with (
+        shard.time.job(Stopwatch(lambda: now_ms[0], lambda: 0.0)),
+        patch.object(deciders, "run_in_leg", slowly),
+    ):
+        assert shard.execute(GENEROUS, gas_limit=100_000) == EXECUTED
+    ((cost_us,),) = [answer.costs_us for answer in shard.sent(lanes.SubmitResponse)]
+    assert not runs_ms
+    assert cost_us < 0
+
+
 def test_a_transaction_that_does_not_fit_is_invalid_or_postponed_and_its_successor_waits() -> None:
     shard, after = Shard(), submitted(COUNTING, nonce=1)
     reason = "intrinsic gas too low: have 20000, want 21000"
