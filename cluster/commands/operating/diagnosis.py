@@ -316,7 +316,7 @@ def _signing_problems(view: Findings) -> Iterator[str]:
     if names := [process.name for process in view.processes if process.lacks_producer_key]:
         yield (
             f"The producer's key is missing at {join_with_and(names)}. Each master needs it, and no backup has it. "
-            f"Copy producer.key into the data directory there, or run quarkparsec add-key producer."
+            "Copy it into the data directory there as producer.key, or run quarkparsec add-key producer --file KEY."
         )
 
 

@@ -153,7 +153,8 @@ def main(
     if chain.producer and not urls and KEY_FILE not in keys:
         warn(
             f"the producer's key isn't in {key_beside(genesis)}, so no host can sign blocks for followers. "
-            f"On each host, copy {KEY_FILE} into the data directory, or run quarkparsec add-key producer"
+            f"Once a host runs, copy the key into its data directory as {KEY_FILE}, "
+            "or run quarkparsec add-key producer --file KEY there"
         )
     click.echo(_survival_line(config, chain.shard_count))
     _print_next_steps(directory, config, bundle)

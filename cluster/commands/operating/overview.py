@@ -105,7 +105,11 @@ def _verdict(view: Findings, warnings: Sequence[Topic]) -> Text:
     entries = {topic.entry for topic in warnings}
     if RunbookEntry.PRODUCER_NOT_SIGNING in entries:
         return Text("The chain works, but nobody can follow it.", "yellow")
-    if entries & {RunbookEntry.BACKUP_FAILS, RunbookEntry.BEHIND_BACKUP}:
+    if entries & {
+        RunbookEntry.BACKUP_FAILS,
+        RunbookEntry.BEHIND_BACKUP,
+        RunbookEntry.BACKUP_NOT_SET,
+    }:
         return Text("The chain works, but its backup needs attention.", "yellow")
     if _survives_too_few_losses(view):
         return Text("The chain works, but would survive fewer failures than usual.", "yellow")

@@ -55,11 +55,11 @@ OTHERS_TIMEOUT_S: Final = 1.0
 
 REFRESH_S: Final = 1.0
 
-_IF_LOCAL: Final = "If the cluster should run on this machine, start it with quarkparsec run"
-_IF_REMOTE: Final = (
-    "Check this machine's network. If the cluster is down, start it with quarkparsec run, "
-    "or with quarkparsec run-host on each of several hosts"
+_START: Final = (
+    "start it with quarkparsec run, or with quarkparsec run-host on each of several hosts"
 )
+_IF_LOCAL: Final = f"If the cluster should run on this machine, {_START}"
+_IF_REMOTE: Final = f"Check this machine's network. If the cluster is down, {_START}"
 _IF_HANGING: Final = "If it runs, check whether the disk of its data directory hangs"
 _IF_LOGIN_REFUSED: Final = "If that is the admin port, name the JSON-RPC port instead"
 _IF_REFUSED: Final = "If the cluster runs with --http.api, qp must be among its namespaces"

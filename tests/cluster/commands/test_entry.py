@@ -80,7 +80,9 @@ def test_help_and_errors_name_commands_that_are_installed(command: Path, tmp_pat
     assert "quarkparsec rebalance" in said
     assert not re.findall(r"\S+\.py\b", said)
     said = run(tmp_path, command, "status", "--url", "http://127.0.0.1:1", status=2)
-    assert said.endswith("start it with quarkparsec run")
+    assert said.endswith(
+        "start it with quarkparsec run, or with quarkparsec run-host on each of several hosts"
+    )
 
 
 def test_the_examples_can_be_listed_and_compiled(command: Path, tmp_path: Path) -> None:

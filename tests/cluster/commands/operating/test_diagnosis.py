@@ -474,6 +474,12 @@ def test_a_backup_that_is_ahead_is_a_problem_only_for_a_producer(role, is_proble
     assert "Everything works" not in drawn(view)
 
 
+def test_a_master_without_the_backup_is_not_said_to_work():
+    view = cluster()
+    view["processes"][0]["lacksBackup"] = True
+    assert "its backup needs attention.\nWarning: The continuous backup " in drawn(view)
+
+
 def test_a_producer_that_signs_nothing_is_not_said_to_work():
     shown = drawn(cluster() | {"network": {"role": "producer", "trouble": "it was restored"}})
     assert "The chain works, but nobody can follow it.\nWarning: This producer signs no" in shown

@@ -33,7 +33,10 @@ from tests.root.load.scenes import COUNTER, Scene, calls
 @pytest.mark.parametrize(
     ("error", "advice"),
     [
-        (Unavailable("cannot connect"), "start it with quarkparsec run"),
+        (
+            Unavailable("cannot connect"),
+            "start it with quarkparsec run, or with quarkparsec run-host on each of several hosts",
+        ),
         (Rejected("the method qp_getCluster does not exist"), "qp must be among its namespaces"),
         (Unauthorized("no token"), "put a token with qp:* into --url"),
         (LoginRefused("status 401"), "name the JSON-RPC port instead"),
