@@ -252,6 +252,9 @@ class Backup(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Pruning keeps a block that isn't backed up yet until the block is this old."""
     take_over: Annotated[int, msgspec.Meta(ge=1)] | msgspec.UnsetType = msgspec.UNSET
     """While this is the latest timeline, the cluster may begin a new one although it lacks stored blocks."""
+    requires_folder: bool | msgspec.UnsetType = msgspec.UNSET
+    """Whether `run-host` refuses to begin the chain while the folder `to` is missing on the first host, because its
+    disk may hold the chain already. `new-cluster` sets this if it runs on that host, and finds the folder."""
 
     @property
     def public_keys(self) -> tuple[str, ...]:

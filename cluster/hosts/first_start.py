@@ -4,20 +4,25 @@ The master would only wait (cluster/master/existing_chain.py), and by then the h
 The launcher can also read the continuous backup, which a master never does.
 """
 
+import os
 import time
 from typing import Final
 
+from msgspec.structs import replace
 from rich.console import Console
 
 from cluster.backups.place import open_place
 from cluster.bus.identity import Identity
+from cluster.configuration.cluster_file import ClusterConfig
 from cluster.local.directory.hosts import is_ours
 from cluster.local.directory.layout import DataDirectory
+from cluster.local.options.checks import warn
 from cluster.master.existing_chain import POLL_S, has_root_log, why_chain_exists
 from cluster.master.used_place import UsedPlace
 from quarkparsec.errors import QuarkparsecError, Rejected
 from quarkparsec.maintenance.backups.ownership import hidden_by_new_chain
 from quarkparsec.maintenance.backups.repository import Repository
+from quarkparsec.maintenance.backups.settings import parse_bucket_url
 
 OTHER_HOSTS_S: Final = 30
 """How long a host without data waits for the others. After a power cut, all of them start at once."""
@@ -26,6 +31,24 @@ _ADVICE: Final = (
     "Restore the chain on each host that lacks it, as docs/how-to/three-hosts.md#new-hosts-from-a-backup says. "
     "Only if the other hosts have made blocks already, it is enough to start them first"
 )
+
+
+def requiring_backup_folder(config: ClusterConfig) -> ClusterConfig:
+    """Return the `config` of a new cluster, with `backup.requires_folder` if the first host has that folder now.
+
+    Only then does a missing folder show that a disk isn't mounted. Otherwise, the operator may create it later.
+    """
+    if config.backup and (folder := _folder_of_first_host(config)) and os.path.isdir(folder):
+        return replace(config, backup=replace(config.backup, requires_folder=True))
+    return config
+
+
+def _folder_of_first_host(config: ClusterConfig) -> str | None:
+    """Return the backup's folder, if it has one, and this machine is the host whose master would begin the chain."""
+    backup = config.backup
+    if not backup or config.follow or parse_bucket_url(backup.to):
+        return None
+    return backup.to if is_ours(config.masters[0].host) else None
 
 
 def check_begins_no_second_chain(
@@ -55,9 +78,12 @@ def _refusal_of_new_chain(identity: Identity) -> str | None:
 
     If the operator gives up the stored blocks, this deletes the note of them, so that the master begins, too.
     """
-    backup = identity.config.backup
-    # Taking the backup over wouldn't let a cluster start that was made for a restore.
-    if backup and not identity.config.for_restore and (hidden := _hidden_blocks(identity)):
+    hidden, fault = None, None
+    try:
+        hidden = _hidden_blocks(identity)
+    except (QuarkparsecError, OSError) as error:
+        fault = str(error)
+    if hidden and (backup := identity.config.backup):
         cause, latest = hidden
         if backup.take_over != latest:
             return (
@@ -67,17 +93,29 @@ def _refusal_of_new_chain(identity: Identity) -> str | None:
         UsedPlace(identity).forget()
     if reason := why_chain_exists(identity):
         return f"{reason}. {_ADVICE}. To start over, run quarkparsec new-genesis and new-cluster again"
+    if fault and _lacks_required_folder(identity):
+        return f"{fault}. Without the backup, nothing shows whether the chain has begun before"
+    if fault:  # the leading master keeps trying to reach the place
+        warn(
+            f"{fault}. If all hosts have lost a chain that is stored there, stop them, and restore it"
+        )
     return None
 
 
+def _lacks_required_folder(identity: Identity) -> bool:
+    config = identity.config
+    if not (config.backup and config.backup.requires_folder):
+        return False
+    folder = _folder_of_first_host(config)
+    return folder is not None and not os.path.isdir(identity.folder / folder)
+
+
 def _hidden_blocks(identity: Identity) -> tuple[str, int] | None:
-    """Return what `hidden_by_new_chain` finds in the continuous backup; None if that can't be read."""
+    """Return what `hidden_by_new_chain` finds in the continuous backup. Raises QuarkparsecError, OSError."""
     config, genesis = identity.config, identity.genesis
-    if not config.backup or config.follow:  # a new follower catches up instead
+    # A new follower catches up instead, and a cluster that was made for a restore never begins a chain.
+    if not config.backup or config.follow or config.for_restore:
         return None
-    try:
-        repository = Repository(open_place(config.backup.to, identity.folder))
-        repository.check_chain(genesis)
-        return hidden_by_new_chain(repository, genesis.first_block)
-    except QuarkparsecError, OSError:  # the leading master reports such a fault, and keeps trying
-        return None
+    repository = Repository(open_place(config.backup.to, identity.folder))
+    repository.check_chain(genesis)
+    return hidden_by_new_chain(repository, genesis.first_block)

@@ -30,6 +30,7 @@ from cluster.disk.durable import make_folder, write_file
 from cluster.etcd.certificates import create_authority
 from cluster.etcd.member import EtcdMember
 from cluster.hosts.bundle import pack
+from cluster.hosts.first_start import requiring_backup_folder
 from cluster.local.directory.first_keys import first_keys
 from cluster.local.directory.hosts import config_of_hosts
 from cluster.local.directory.layout import DataDirectory
@@ -137,6 +138,7 @@ def main(
         raise InvalidInput("--anchor requires --follow")
     check_config(config)
     check_recipients(config)
+    config = requiring_backup_folder(config)
     keys = {} if urls else first_keys(chain, genesis, options["password"])
     with Rollback() as rollback:
         rollback.watch_folders(directory.path)

@@ -35,7 +35,8 @@ def with_backup(config: ClusterConfig, fields: dict[str, Any]) -> ClusterConfig:
     elif fields.get("recipients") == (NO_RECIPIENTS,):
         fields = fields | {"recipients": None}
     if fields.get("to", before.to) != before.to:
-        before = replace(before, take_over=UNSET)  # that timeline was one of the former place
+        # Both were about the former place.
+        before = replace(before, take_over=UNSET, requires_folder=UNSET)
     return replace(config, backup=replace(before, **fields))
 
 

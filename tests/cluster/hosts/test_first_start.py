@@ -4,12 +4,15 @@ from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
+from click.testing import CliRunner
 from msgspec.structs import replace
 from rich.console import Console
 
 from cluster.bus.identity import load_identity
+from cluster.commands.operating import new_cluster
 from cluster.configuration.cluster_file import Backup
 from cluster.hosts import first_start
+from cluster.local.directory.layout import DataDirectory
 from cluster.master.existing_chain import why_chain_exists
 from cluster.master.used_place import UsedPlace
 from quarkparsec.errors import Rejected
@@ -48,3 +51,46 @@ def test_only_a_timeline_that_is_seen_can_be_given_up(
     with pytest.raises(Rejected, match=refusal) if refusal else nullcontext():
         first_start.check_begins_no_second_chain(Console(), made, identity)
     assert (why_chain_exists(identity) is None) == (refusal is None), "the master must agree"
+
+
+@pytest.mark.parametrize(
+    ("folder_at_creation", "creator", "folder_at_start", "starter", "outcome"),
+    [
+        (True, "first", False, "first", "refusal"),
+        (True, "first", True, "first", "silence"),
+        (True, "first", False, "second", "warning"),  # only the first host begins a chain
+        (
+            True,
+            "second",
+            False,
+            "first",
+            "warning",
+        ),  # the first host may never have had the folder
+        (False, "first", False, "first", "warning"),  # the folder may be created later
+    ],
+)
+def test_a_folder_that_has_gone_since_new_cluster_keeps_a_chain_from_beginning(
+    tmp_path, monkeypatch, capsys, folder_at_creation, creator, folder_at_start, starter, outcome
+):
+    hosts = {"first": "127.0.0.1", "second": "127.0.0.2", "third": "127.0.0.3"}
+    place, directory = tmp_path / "place", DataDirectory(tmp_path / "data")
+
+    def go_to(host, has_folder):
+        monkeypatch.setattr(first_start, "is_ours", lambda address: address == hosts[host])
+        if has_folder:
+            place.mkdir(exist_ok=True)
+        elif place.exists():
+            place.rmdir()
+
+    go_to(creator, folder_at_creation)
+    line = f"--genesis devnet --data-dir {directory.path} --backup-to {place}"
+    result = CliRunner().invoke(new_cluster.main, [*line.split(), *hosts.values()])
+    assert result.exit_code == 0, result.output
+
+    go_to(starter, folder_at_start)
+    identity = load_identity(directory.config)
+    identity = identity._replace(config=replace(identity.config, etcd=None))
+    refuses = outcome == "refusal"
+    with pytest.raises(Rejected, match="there is no folder") if refuses else nullcontext():
+        first_start.check_begins_no_second_chain(Console(), directory, identity)
+    assert ("Warning: there is no folder" in capsys.readouterr().err) == (outcome == "warning")
