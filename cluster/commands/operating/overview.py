@@ -106,6 +106,7 @@ def _verdict(view: Findings, warnings: Sequence[Topic]) -> Text:
     if RunbookEntry.PRODUCER_NOT_SIGNING in entries:
         return Text("The chain works, but nobody can follow it.", "yellow")
     if entries & {
+        RunbookEntry.BACKUP_OLD,
         RunbookEntry.BACKUP_FAILS,
         RunbookEntry.BEHIND_BACKUP,
         RunbookEntry.BACKUP_NOT_SET,

@@ -104,6 +104,11 @@ def test_each_kind_of_problem_and_warning_is_followed_by_its_entry_in_the_runboo
     ]
 
 
+def test_an_old_backup_needs_attention() -> None:
+    view = cluster() | {"lastBackup": hex(NOW_S - 3 * 86_400)}
+    assert "its backup needs attention.\nWarning: The last backup " in drawn(view)
+
+
 @pytest.mark.parametrize("replicas", [1, 3])
 def test_nothing_is_wrong_in_a_cluster_that_works(replicas: int) -> None:
     view = cluster(replicas)
