@@ -18,6 +18,10 @@ from quarkparsec.maintenance.backups.layout import TIMELINES_FOLDER
 from quarkparsec.maintenance.backups.repository import PlaceFull
 
 
+class FolderMissing(Rejected):
+    """The folder of a repository doesn't exist. Its disk may not be mounted."""
+
+
 class Folder:
     """Implements `Place`. It never creates the folder itself, which may be missing because its disk isn't mounted."""
 
@@ -115,10 +119,12 @@ class Folder:
 
     @contextmanager
     def _translating_errors(self) -> Iterator[None]:
-        """Raise Rejected if the folder is missing, and translate an OSError into Unavailable."""
+        """Raise FolderMissing if there is no folder, and translate an OSError into Unavailable."""
         try:
             if not self._root.is_dir():
-                raise Rejected(f"there is no folder {self._root}; create it, or mount its disk")
+                raise FolderMissing(
+                    f"there is no folder {self._root}; create it, or mount its disk"
+                )
             yield
         except OSError as error:
             kind = PlaceFull if error.errno in (errno.ENOSPC, errno.EDQUOT) else Unavailable

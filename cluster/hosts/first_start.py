@@ -11,6 +11,7 @@ from typing import Final
 from msgspec.structs import replace
 from rich.console import Console
 
+from cluster.backups.folder import FolderMissing
 from cluster.backups.place import open_place
 from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import ClusterConfig
@@ -38,17 +39,17 @@ def requiring_backup_folder(config: ClusterConfig) -> ClusterConfig:
 
     Only then does a missing folder show that a disk isn't mounted. Otherwise, the operator may create it later.
     """
-    if config.backup and (folder := _folder_of_first_host(config)) and os.path.isdir(folder):
-        return replace(config, backup=replace(config.backup, requires_folder=True))
-    return config
-
-
-def _folder_of_first_host(config: ClusterConfig) -> str | None:
-    """Return the backup's folder, if it has one, and this machine is the host whose master would begin the chain."""
     backup = config.backup
-    if not backup or config.follow or parse_bucket_url(backup.to):
-        return None
-    return backup.to if is_ours(config.masters[0].host) else None
+    if not backup or config.follow or parse_bucket_url(backup.to) or not _is_first_host(config):
+        return config
+    if not os.path.isdir(backup.to):
+        return config
+    return replace(config, backup=replace(backup, requires_folder=True))
+
+
+def _is_first_host(config: ClusterConfig) -> bool:
+    """Return whether this machine is the host whose master would begin the chain."""
+    return is_ours(config.masters[0].host)
 
 
 def check_begins_no_second_chain(
@@ -59,7 +60,18 @@ def check_begins_no_second_chain(
     if directory.chains or not any(is_ours(master.host) for master in config.masters):
         return
     # The backup is read first: if the other hosts have just written it, their log is in etcd already.
-    if (refusal := _refusal_of_new_chain(identity)) is None or has_root_log(identity):
+    hidden, fault = None, None
+    try:
+        hidden = _hidden_blocks(identity)
+    except (QuarkparsecError, OSError) as error:
+        fault = error
+    refusal = _refusal_of_new_chain(identity, hidden, fault)
+    if not (refusal or fault) or has_root_log(identity):
+        return
+    if refusal is None:  # the leading master keeps trying to reach the place
+        warn(
+            f"{fault}. If all hosts have lost a chain that is stored there, stop them, and restore it"
+        )
         return
     if config.etcd is not None:
         console.print(
@@ -73,17 +85,16 @@ def check_begins_no_second_chain(
     raise Rejected(refusal)
 
 
-def _refusal_of_new_chain(identity: Identity) -> str | None:
+def _refusal_of_new_chain(
+    identity: Identity, hidden: tuple[str, int] | None, fault: Exception | None
+) -> str | None:
     """Return why this cluster may not begin a chain, and what to do; None if it may.
 
-    If the operator gives up the stored blocks, this deletes the note of them, so that the master begins, too.
+    `hidden` is what `_hidden_blocks` has returned, and `fault` what it has raised. If the operator gives up the
+    stored blocks, this deletes the note of them, so that the master begins, too.
     """
-    hidden, fault = None, None
-    try:
-        hidden = _hidden_blocks(identity)
-    except (QuarkparsecError, OSError) as error:
-        fault = str(error)
-    if hidden and (backup := identity.config.backup):
+    config, backup = identity.config, identity.config.backup
+    if hidden and backup:
         cause, latest = hidden
         if backup.take_over != latest:
             return (
@@ -93,21 +104,14 @@ def _refusal_of_new_chain(identity: Identity) -> str | None:
         UsedPlace(identity).forget()
     if reason := why_chain_exists(identity):
         return f"{reason}. {_ADVICE}. To start over, run quarkparsec new-genesis and new-cluster again"
-    if fault and _lacks_required_folder(identity):
+    if (
+        isinstance(fault, FolderMissing)
+        and backup
+        and backup.requires_folder
+        and _is_first_host(config)
+    ):
         return f"{fault}. Without the backup, nothing shows whether the chain has begun before"
-    if fault:  # the leading master keeps trying to reach the place
-        warn(
-            f"{fault}. If all hosts have lost a chain that is stored there, stop them, and restore it"
-        )
     return None
-
-
-def _lacks_required_folder(identity: Identity) -> bool:
-    config = identity.config
-    if not (config.backup and config.backup.requires_folder):
-        return False
-    folder = _folder_of_first_host(config)
-    return folder is not None and not os.path.isdir(identity.folder / folder)
 
 
 def _hidden_blocks(identity: Identity) -> tuple[str, int] | None:

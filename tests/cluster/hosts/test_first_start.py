@@ -58,15 +58,12 @@ def test_only_a_timeline_that_is_seen_can_be_given_up(
     [
         (True, "first", False, "first", "refusal"),
         (True, "first", True, "first", "silence"),
-        (True, "first", False, "second", "warning"),  # only the first host begins a chain
-        (
-            True,
-            "second",
-            False,
-            "first",
-            "warning",
-        ),  # the first host may never have had the folder
-        (False, "first", False, "first", "warning"),  # the folder may be created later
+        # Only the first host begins a chain.
+        (True, "first", False, "second", "warning"),
+        # The first host may never have had the folder.
+        (True, "second", False, "first", "warning"),
+        # The folder may be created later.
+        (False, "first", False, "first", "warning"),
     ],
 )
 def test_a_folder_that_has_gone_since_new_cluster_keeps_a_chain_from_beginning(
@@ -94,3 +91,15 @@ def test_a_folder_that_has_gone_since_new_cluster_keeps_a_chain_from_beginning(
     with pytest.raises(Rejected, match="there is no folder") if refuses else nullcontext():
         first_start.check_begins_no_second_chain(Console(), directory, identity)
     assert ("Warning: there is no folder" in capsys.readouterr().err) == (outcome == "warning")
+
+
+@pytest.mark.parametrize("requires_folder", [False, True])
+def test_a_host_that_joins_a_running_chain_says_nothing_of_a_missing_folder(
+    made, tmp_path, monkeypatch, capsys, requires_folder
+):
+    monkeypatch.setattr(first_start, "has_root_log", lambda _: True)
+    identity = load_identity(made.config)
+    backup = Backup(str(tmp_path / "missing"), requires_folder=requires_folder)
+    identity = identity._replace(config=replace(identity.config, backup=backup))
+    first_start.check_begins_no_second_chain(Console(), made, identity)
+    assert capsys.readouterr() == ("", "")

@@ -59,9 +59,8 @@ def test_an_emptied_host_gets_the_chain_from_the_others_and_never_begins_it_anew
         assert (view(1), (guide.home(1) / "data").exists()) == (None, False)
 
         mounted = place.rename(tmp_path / "unmounted")
-        guide.enter(
-            1, "tar xzf cluster.tgz --exclude data/backup-place.txt"
-        )  # as in the first bundle
+        # The bundle that new-cluster has written lacks the note.
+        guide.enter(1, "tar xzf cluster.tgz --exclude data/backup-place.txt")
         guide.enter(1, "! quarkparsec run-host")
         assert "nothing shows whether the chain has begun" in " ".join(guide.said(1).split())
         shutil.rmtree(guide.home(1) / "data")

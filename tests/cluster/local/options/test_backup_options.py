@@ -124,8 +124,9 @@ def test_an_empty_variable_does_not_end_the_encryption(capsys):
     assert not with_backup(encrypted, {"recipients": ("none",)}).backup.public_keys
 
 
-def test_keys_move_to_another_place_but_a_take_over_does_not():
-    first = with_backup(WITHOUT, {"to": "/first", "recipients": ("age1key",), "take_over": 2})
+def test_keys_move_to_another_place_but_what_is_about_the_place_does_not():
+    about_place = {"to": "/first", "take_over": 2, "requires_folder": True}
+    first = with_backup(WITHOUT, {"recipients": ("age1key",), **about_place})
     assert with_backup(first, {"to": "/first"}) == first
     assert with_backup(first, {"to": "/second"}).backup == Backup("/second", ("age1key",))
     assert with_backup(first, {"to": "/second", "take_over": 1}).backup.take_over == 1
