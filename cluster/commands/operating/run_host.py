@@ -34,7 +34,7 @@ from cluster.local.sizing.choice import SLAVES_MAX
 from cluster.local.supervisor.log_files import open_console
 from cluster.runtime.cores import usable_cores
 from cluster.runtime.logs import LogOptions
-from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected
+from quarkparsec.errors import InvalidInput, QuarkparsecError, Rejected, Unavailable
 
 
 @click.command(
@@ -109,9 +109,7 @@ def main(
     is_new = joins or replaced_host is not None
     directory, console = DataDirectory(data_dir), open_console(logs)
     if bundle is None:
-        if joins and not directory.config.exists():
-            raise InvalidInput("a new host needs the cluster's bundle; add --bundle cluster.tgz")
-        directory.check_is_there()
+        _check_needs_no_bundle(directory, joins=joins)
     with ExitStack() as locks, Rollback() as rollback:
         lock = directory.lock_exclusively(locks, rollback)
         if bundle is not None:
@@ -151,6 +149,18 @@ def main(
         rollback.commit()
         lock.share()
         asyncio.run(running.run(console, host, logs))
+
+
+def _check_needs_no_bundle(directory: DataDirectory, *, joins: bool) -> None:
+    """Raise InvalidInput, Unavailable or Incompatible unless `directory` holds a cluster that can start."""
+    if joins and not directory.config.exists():
+        raise InvalidInput("a new host needs the cluster's bundle; add --bundle cluster.tgz")
+    if not directory.path.exists():
+        raise Unavailable(
+            f"{directory.path} is not the data directory of a cluster; on a host without data, add "
+            "--bundle cluster.tgz, or else choose the right one with --data-dir"
+        )
+    directory.check_is_there()
 
 
 def _new_host(options: dict[str, Any], replaced_host: str | None, *, joins: bool) -> NewHost:

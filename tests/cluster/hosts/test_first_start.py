@@ -9,7 +9,7 @@ from msgspec.structs import replace
 from rich.console import Console
 
 from cluster.bus.identity import load_identity
-from cluster.commands.operating import new_cluster
+from cluster.commands.operating import new_cluster, run_host
 from cluster.configuration.cluster_file import Backup
 from cluster.hosts import first_start
 from cluster.local.directory.layout import DataDirectory
@@ -88,7 +88,8 @@ def test_a_folder_that_has_gone_since_new_cluster_keeps_a_chain_from_beginning(
     identity = load_identity(directory.config)
     identity = identity._replace(config=replace(identity.config, etcd=None))
     refuses = outcome == "refusal"
-    with pytest.raises(Rejected, match="there is no folder") if refuses else nullcontext():
+    refusal = "there is no folder [^;]* Mount its disk.* Create the folder only if"
+    with pytest.raises(Rejected, match=refusal) if refuses else nullcontext():
         first_start.check_begins_no_second_chain(Console(), directory, identity)
     assert ("Warning: there is no folder" in capsys.readouterr().err) == (outcome == "warning")
 
@@ -103,3 +104,9 @@ def test_a_host_that_joins_a_running_chain_says_nothing_of_a_missing_folder(
     identity = identity._replace(config=replace(identity.config, backup=backup))
     first_start.check_begins_no_second_chain(Console(), made, identity)
     assert capsys.readouterr() == ("", "")
+
+
+def test_a_host_without_data_is_told_of_the_bundle(tmp_path):
+    result = CliRunner().invoke(run_host.main, ["--data-dir", str(tmp_path / "data")])
+    assert result.exit_code == 2
+    assert "on a host without data, add --bundle cluster.tgz" in " ".join(result.output.split())
