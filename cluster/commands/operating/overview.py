@@ -14,7 +14,7 @@ from cluster.command_line.tables import LabelledRows
 from cluster.commands.allow_lists import EVERYBODY, NOBODY, describe_accounts
 from cluster.commands.members.consequences import unapproved
 from cluster.commands.operating.autopilot import autopilot_lines
-from cluster.commands.operating.backup_status import backup_rows
+from cluster.commands.operating.backup_status import backup_rows, restores_the_head
 from cluster.commands.operating.diagnosis import (
     Findings,
     Topic,
@@ -114,6 +114,8 @@ def _verdict(view: Findings, warnings: Sequence[Topic]) -> Text:
         return Text("The chain works, but its backup needs attention.", "yellow")
     if _survives_too_few_losses(view):
         return Text("The chain works, but would survive fewer failures than usual.", "yellow")
+    if view.backup and not restores_the_head(view.backup):
+        return Text("The chain works, but its backup is still starting.", "yellow")
     return Text("Everything works.", "green")
 
 

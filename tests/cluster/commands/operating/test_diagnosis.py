@@ -479,6 +479,25 @@ def test_a_backup_that_is_ahead_is_a_problem_only_for_a_producer(role, is_proble
     assert "Everything works" not in drawn(view)
 
 
+@pytest.mark.parametrize(
+    ("timeline", "full_block", "verdict"),
+    [
+        (None, None, "The chain works, but its backup is still starting."),
+        ("0x1", None, "The chain works, but its backup is still starting."),
+        ("0x1", "0x0", "Everything works."),
+    ],
+)
+def test_a_backup_is_said_to_work_only_once_it_can_be_restored(timeline, full_block, verdict):
+    backup = {
+        "timeline": timeline,
+        "block": timeline,
+        "lagSeconds": "0x0",
+        "fullBlock": full_block,
+    }
+    backup |= {"gapEnd": None, "encrypted": False, "trouble": None}
+    assert verdict in drawn(cluster() | {"backup": backup})
+
+
 def test_a_master_without_the_backup_is_not_said_to_work():
     view = cluster()
     view["processes"][0]["lacksBackup"] = True
