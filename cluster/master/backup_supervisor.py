@@ -65,7 +65,7 @@ class BackupSupervisor:
         self._machine: Final = machine
         self._chain: Final = chain
         self._status = BackupStatus()
-        self._began_ms = self._reported_ms = now_ms()
+        self._reported_ms = now_ms()
         self._writer: asyncio.subprocess.Process | None = None
         self._is_finishing = False
         self.left_undone: str | None = None
@@ -75,6 +75,10 @@ class BackupSupervisor:
         self._place: Final = UsedPlace(identity)
         self._has_begun = self._place.is_reported_in(before)
         """Whether the cluster is known to have written to this destination."""
+        former = before.backup
+        lag_s = former.lag_s if former and former.place in ("", self._place.digest) else 0
+        self._lagging_since_ms: Final = now_ms() - 1_000 * lag_s
+        """When the lag has begun, as far as is known without the repository."""
         self._warned_ms = -WARNING_INTERVAL_MS
         if self._settings:
             machine.window.wait_for_backup(parse_period_s(self._settings.wait))
@@ -155,12 +159,12 @@ class BackupSupervisor:
     def _lag_s(self) -> int:
         """Return the age of the oldest block that isn't backed up.
 
-        Until the repository has been reached, its last block is unknown, so the lag counts from the start of this
-        term.
+        Until the repository has been reached, its last block is unknown, so the lag goes on from that of the previous
+        leading master.
         """
         stored, machine = self._status.block, self._machine
         if not self._status.timeline:
-            return (now_ms() - self._began_ms) // 1_000
+            return (now_ms() - self._lagging_since_ms) // 1_000
         if stored >= machine.head.number:
             return 0
         oldest = self._chain.header(max(stored + 1, self._chain.oldest()))

@@ -11,6 +11,7 @@ from cluster.bus.identity import Identity
 from cluster.configuration.cluster_file import Backup, ClusterConfig
 from cluster.master import backup_supervisor
 from cluster.master.backup_supervisor import BackupSupervisor
+from cluster.master.used_place import UsedPlace
 from quarkparsec.root.health import NOBODY
 from quarkparsec.root.retention import Window
 from quarkparsec.wire.health import BackupStatus, ClusterHealth, ProcessView, Upkeep
@@ -145,6 +146,20 @@ def test_the_next_leading_master_expects_a_backup_only_in_the_same_place(supervi
     assert (at_first, bool(status.place)) == ("", True)
     assert asyncio.run(scene(told(status)))[0] == status.place
     assert asyncio.run(scene(told(BackupStatus(place="another"))))[0] == ""
+
+
+@pytest.mark.parametrize(("place", "lag_s"), [("same", 37), ("", 37), ("another", 7)])
+def test_the_lag_of_a_place_that_is_away_goes_on_after_a_failover(
+    supervising, tmp_path, monkeypatch, place, lag_s
+):
+    identity = Identity(tmp_path, supervising.config, IdleChain(0).genesis, b"")
+    status = BackupStatus(lag_s=30, place=UsedPlace(identity).digest if place == "same" else place)
+    leader = ProcessView("master", "master-1", True, 0, None, upkeep=Upkeep(backup=status))
+    monkeypatch.setattr(backup_supervisor, "now_ms", lambda: 1_000)
+    before = ClusterHealth([leader], [])
+    supervisor = BackupSupervisor(identity, "master-0", supervising.machine, None, before)
+    monkeypatch.setattr(backup_supervisor, "now_ms", lambda: 8_000)
+    assert supervisor.status().lag_s == lag_s
 
 
 @pytest.mark.parametrize(
