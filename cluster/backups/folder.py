@@ -122,8 +122,10 @@ class Folder:
         """Raise FolderMissing if there is no folder, and translate an OSError into Unavailable."""
         try:
             if not self._root.is_dir():
+                # An empty folder in place of a used one would let a lost chain begin anew.
                 raise FolderMissing(
-                    f"there is no folder {self._root}; create it, or mount its disk"
+                    f"there is no folder {self._root}; mount its disk. "
+                    "Create the folder only if this chain has never had a backup there"
                 )
             yield
         except OSError as error:

@@ -110,11 +110,7 @@ def _refusal_of_new_chain(
         and backup.requires_folder
         and _is_first_host(config)
     ):
-        # The fault's own advice is to create the folder, which would let a second chain begin.
-        return (
-            f"there is no folder {backup.to}, so nothing shows whether the chain has begun before. Mount its disk, "
-            "and start again. Create the folder only if this chain has never run"
-        )
+        return f"{fault}. Without the backup, nothing shows whether the chain has begun before"
     return None
 
 

@@ -88,10 +88,11 @@ def test_a_folder_that_has_gone_since_new_cluster_keeps_a_chain_from_beginning(
     identity = load_identity(directory.config)
     identity = identity._replace(config=replace(identity.config, etcd=None))
     refuses = outcome == "refusal"
-    refusal = "there is no folder [^;]* Mount its disk.* Create the folder only if"
-    with pytest.raises(Rejected, match=refusal) if refuses else nullcontext():
+    advice = "mount its disk. Create the folder only if this chain has never had a backup there"
+    with pytest.raises(Rejected, match=advice) if refuses else nullcontext():
         first_start.check_begins_no_second_chain(Console(), directory, identity)
-    assert ("Warning: there is no folder" in capsys.readouterr().err) == (outcome == "warning")
+    said = " ".join(capsys.readouterr().err.split())
+    assert ("Warning: there is no folder" in said, advice in said) == (outcome == "warning",) * 2
 
 
 @pytest.mark.parametrize("requires_folder", [False, True])
