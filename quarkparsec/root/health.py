@@ -128,7 +128,7 @@ class HealthTracker:
             report.shard_id: ReplicaView(
                 slave,
                 report.stage,
-                max(0, head - report.epoch) if report.stage.is_working else 0,
+                _replica_lag(report, head),
                 None,
                 report.reason,
                 report.starving,
@@ -297,3 +297,10 @@ class HealthTracker:
         return ReplicaView(
             view.slave, view.stage, view.lag, now_s if since_s is None else since_s, view.reason
         )
+
+
+def _replica_lag(report: ReplicaReport, head: Epoch) -> int:
+    """Return how many of the root blocks up to `head` the replica of `report` lacks; 0 if that is unknown."""
+    # A leader that has just opened its shard reports epoch 0 until the master has welcomed it.
+    is_joining = report.stage is ReplicaStage.LEADING and report.epoch == 0
+    return max(0, head - report.epoch) if report.stage.is_working and not is_joining else 0

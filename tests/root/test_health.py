@@ -89,6 +89,13 @@ def test_a_slave_that_reports_again_is_there_again(scene: Scene) -> None:
     assert scene.replica(1, TWO).lag == 3
 
 
+@pytest.mark.parametrize(("epoch", "lags"), [(0, (0, 10)), (1, (9, 9))])
+def test_a_leader_that_has_just_opened_its_shard_does_not_lack_the_whole_chain(scene, epoch, lags):
+    scene.hear(TWO, ReplicaStage.FOLLOWING, ReplicaStage.LEADING, epoch=epoch)
+    scene.look()
+    assert (scene.replica(1, TWO).lag, scene.replica(0, TWO).lag) == lags
+
+
 def test_a_replica_copies_since_it_began_to(scene: Scene) -> None:
     for _ in range(3):
         scene.hear(TWO, ReplicaStage.COPYING, ReplicaStage.FOLLOWING)
